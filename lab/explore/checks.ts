@@ -7,7 +7,7 @@ import type { Fingerprints } from './digest.js';
 import { checkCommit, watch } from './fields.js';
 import { mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
 import { Numbering } from './numbering.js';
-import { copyOf, digestOf, numbersIn, tokenOf } from './objects.js';
+import { copyOf, digestOf, numbersIn } from './objects.js';
 import type { DiskContents, HostEvent } from './hostInput.js';
 
 /** The checker of the cluster with this id. */
@@ -122,7 +122,7 @@ export class Checks {
       case 'started':
         return this.afterStart(history, place, observed.isDiskLost);
       case 'submitted':
-        safety.batchSubmitted(place, { ...observed.batch, appended: observed.batch.appended.map(inOrder) });
+        safety.batchSubmitted(place, observed.batch);
         break;
       case 'sent':
         safety.sent(observed.message, place);
@@ -139,16 +139,15 @@ export class Checks {
         );
         break;
       case 'applied':
-        safety.appliedEntry(place, inOrder(observed.entry), observed.term);
+        safety.appliedEntry(place, observed.entry, observed.term);
         break;
       case 'installed':
         safety.installedSnapshot(place, observed.index);
         break;
     }
     watch(safety, []);
-    if (safety.configurations.length === 0)
-      for (const entry of safety.committedEntries.slice(committed.length))
-        this.checkVoters(entry, watched, committed);
+    if (this.model.legacy && safety.configurations.length === 0)
+      for (const entry of safety.committedEntries.slice(committed.length)) this.checkVoters(entry, watched);
     if (cluster === undefined) return this.historyOf(safety, history.forks);
     const forks = history.forks.map((each) => (each === fork ? { cluster, safety } : each));
     return this.historyOf(history.safety, fork === undefined ? [...forks, { cluster, safety }] : forks);
@@ -173,20 +172,14 @@ export class Checks {
   }
 
   /**
-   * Without a configuration, a commit must not depend on a disk that was added after bootstrap and has not been
-   * promoted yet, because the others could still elect a leader with the previous disk. This check finds such a bug one
+   * Without a configuration, a commit must not depend on a disk that was added later, because the others
+   * could still elect a leader with the previous disk. This check finds such a bug one
    * election earlier than Leader Completeness would.
    */
-  private checkVoters(
-    { index, term }: Entry,
-    watched: readonly WatchedServer[],
-    before: readonly Entry[],
-  ): void {
-    const isNamed = (prefix: string): boolean => before.some(({ command }) => command.includes(`${prefix}.`));
+  private checkVoters({ index, term }: Entry, watched: readonly WatchedServer[]): void {
     const voters = watched.filter(({ id, directory, durableLog }) => {
       const [, generation = 0] = numbersIn(directory ?? '');
-      const isNewcomer = generation > 0 && isNamed(tokenOf(id)) && !isNamed(tokenOf(id, generation));
-      return !isNewcomer && durableLog[index - 1]?.term === term;
+      return generation === 0 && durableLog[index - 1]?.term === term;
     });
     if (new Set(voters.map(({ id }) => id)).size >= majorityOf(this.servers - this.model.spare)) return;
     throw new SafetyViolation(
@@ -244,10 +237,5 @@ export function committedFor(
 
 /** With the entries that a snapshot stands for; another check has shown them to be the committed ones. */
 export function wholeLog({ base, entries }: StoredState, committed: readonly Entry[]): Entry[] {
-  return [...committed.slice(0, base.index), ...entries.map(inOrder)];
-}
-
-/** A bootstrap entry lists directories in any order, and a digest treats all orders as equal. So must the checks. */
-function inOrder(entry: Entry): Entry {
-  return entry.kind === 'cluster' ? { ...entry, command: entry.command.split(' ').sort().join(' ') } : entry;
+  return [...committed.slice(0, base.index), ...entries];
 }

@@ -4,7 +4,6 @@ import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { LeadershipTransfer } from '../../src/raft/leadershipTransfer.js';
 import type { Leader } from '../../src/raft/leader.js';
-import type { Bootstrap } from '../../src/raft/membership/bootstrap.js';
 import type { Membership } from '../../src/raft/membership/membership.js';
 import type { Candidacy, Roles } from '../../src/raft/roles.js';
 import type { RaftState } from '../../src/raft/state.js';
@@ -72,7 +71,7 @@ function byTerm(places: ReadonlyMap<number, number>): object {
 export const treatments: Readonly<Record<string, Readonly<Record<string, Treatment>>>> = {
   RaftCore: {
     ...all('kept', 'state', 'membership', 'follower', 'roles', 'election', 'transfer'),
-    invariants: 'ignored',
+    ...all('ignored', 'invariants', 'isOutranked'),
   },
   RaftState: {
     ...all('kept', 'term', 'votedFor', 'log', 'snapshot', 'commitIndex', 'applyingIndex', 'role', 'leaderId'),
@@ -128,7 +127,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
   Membership: {
-    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap', 'fixed'),
+    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap'),
     ...all('kept', 'followedCluster', 'committedIndex', 'retiredSenders'),
     ...all('ignored', 'state', 'generateId', 'mismatches', 'retired'),
   },
@@ -144,11 +143,9 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       {
         as: (value: unknown, { membership }) => (membership.identity?.standing === 'founder' ? value : null),
       },
-      'hasPeerInMemory',
       'seen',
     ),
   },
-  FixedMembership: all('ignored', 'state', 'stored', 'cached'),
   MembershipChanges: {
     isUpgradeDue: 'kept',
     ...all('ignored', 'state', 'membership', 'leader'),
@@ -282,11 +279,6 @@ export function expire(core: RaftCore, timer: 'timeout' | 'heartbeat' | 'overdue
 export function silenceFollowers(core: RaftCore): void {
   for (const progress of partsOf(core).roles.leader?.followers.values() ?? [])
     progress.silentTicks = SILENT_TICKS;
-}
-
-/** Makes the core bootstrap its cluster as if it had met a release without configurations. */
-export function meetLegacyPeer(core: RaftCore): void {
-  (partsOf(core).membership as unknown as { readonly bootstrap: Bootstrap }).bootstrap.hasPeerInMemory = true;
 }
 
 /** The checks look at these servers from now on. */

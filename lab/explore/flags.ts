@@ -120,8 +120,9 @@ export function exploreCommand(): Command {
     )
     .option(
       '--legacy',
-      'the cluster begins without a configuration, as in releases up to 0.3; implies --directories',
+      'the servers begin on old directories, without a configuration; implies --directories',
     )
+    .option('--origins', 'logs in memory have origins, as in a real server')
     .option('--window <n>', 'the number of appends that may be in flight to a follower', between(1, 3))
     .option('--large', 'every entry is larger than the size limit of an append')
     .option('--in-flight <n>', 'skip states with more than n messages in flight', wholeNumber)

@@ -13,15 +13,9 @@ import type {
 } from '../../src/raft/types.js';
 import { nothingStored, type StoredState } from '../../src/driver/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
+import { oldIdentity } from '../sim/voters.js';
 import type { Digest } from './digest.js';
-import {
-  expire,
-  isTransferring,
-  meetLegacyPeer,
-  partsOf,
-  sequencesInFlight,
-  silenceFollowers,
-} from './fields.js';
+import { expire, isTransferring, partsOf, sequencesInFlight, silenceFollowers } from './fields.js';
 import { FOREIGN_PEER_LIST, mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
 import { digestOf, numbersIn, resetTimers, tokenOf } from './objects.js';
 import { emptyReaction, removals, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
@@ -207,7 +201,7 @@ export abstract class Host {
   protected abstract driverFacts(): unknown;
 
   protected get config(): RaftConfig {
-    const { directories, join, large, spare, changes, window } = this.model;
+    const { directories, join, large, spare, changes, window, origins } = this.model;
     const members = this.model.servers - spare;
     // A new directory in a cluster whose members may have changed needs the current cluster file, and `--join`.
     const isAdded = this.id >= members || (changes > 0 && this.generation > 0);
@@ -220,6 +214,7 @@ export abstract class Host {
       joins: isAdded || (join && this.generation > 0 && this.id > 0),
       ...(large ? { appendBytesMax: 1 } : {}),
       ...(window > 1 ? { appendWindow: () => window } : {}),
+      ...(origins && !directories && { originOf: termOf }),
       hasDirectory: directories && this.unusedDirectory === undefined,
       // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
       voteDelayTicks: this.wipes > 0 && !directories ? defaultRaftConfig.electionMaxTicks : 0,
@@ -375,6 +370,10 @@ export abstract class Host {
         this.restart(false);
         return;
       case 'start':
+        if (this.model.legacy && this.generation === 0)
+          this.durable = { ...nothingStored, identity: oldIdentity(tokenOf(this.id, 0, 0)) };
+        this.restartWithDirectory(undefined);
+        return;
       case 'kill':
         this.restartWithDirectory(this.unusedDirectory);
         return;
@@ -469,7 +468,6 @@ export abstract class Host {
     } else this.durable = this.submitted;
     this.writes = [];
     this.boot(isNewProcess);
-    if (this.model.legacy && this.core !== undefined) meetLegacyPeer(this.core);
     // The first tick persists the directory's new incarnation.
     this.input({ type: 'tick' });
   }
@@ -490,6 +488,8 @@ export abstract class Host {
     if (this.reaction.outputs.some((output) => output.role?.role === 'leader'))
       this.observe({ kind: 'elected', term });
     if (commitIndex > committedBefore) this.observe({ kind: 'committed', index: commitIndex, term });
+    if (core.isOutranked)
+      throw new SafetyViolation('state machine safety', `server ${this.id} drops committed entries`);
     const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
     if (hasUnanswered && !isTransferring(core))
       throw new SafetyViolation('every call ends', `server ${this.id} never answers a read or a write`);
@@ -513,6 +513,10 @@ export abstract class Host {
     const { durable, submitted, lost } = this;
     this.reaction.observations.push({ observed, durable, submitted, lost });
   }
+}
+
+function termOf(first: Entry | undefined): number | undefined {
+  return first?.term;
 }
 
 function onNetwork<Sent extends Message>(message: Sent): Sent {

@@ -44,8 +44,6 @@ const ABOUT_DIRECTORIES = [
   'addressee',
   'retired',
   'configuration',
-  'admitted',
-  'admissions',
   'lives',
   'acknowledged',
   'acknowledgements',

@@ -50,8 +50,10 @@ export interface ClusterModel extends Readonly<Record<CountedKind, number>> {
   readonly servers: number;
   /** How many of the last servers are missing from the first cluster file, and wait with `--join` to be added. */
   readonly spare: number;
-  /** Whether the cluster is bootstrapped without a configuration, as by releases up to 0.3. */
+  /** Whether the servers begin on old directories, whose cluster has no configuration. */
   readonly legacy: boolean;
+  /** Whether the logs of servers in memory have origins. The term of the first entry stands for one. */
+  readonly origins: boolean;
   /** The number of terms after the highest one of the start. */
   readonly terms: number;
   /** Whether one server may get a duplicate process on an empty directory while its first process keeps running. */
@@ -111,6 +113,7 @@ export const defaultModel: ClusterModel = {
   changes: 0,
   spare: 0,
   legacy: false,
+  origins: false,
   twin: false,
   stranger: false,
   join: false,

@@ -14,7 +14,7 @@ export const harmless: Readonly<Record<string, string>> = {
   'makes a leadership transfer fail, slow or needless; a leader remains or is elected':
     'ho04 ho05 ho06 ho07 ho08 ho09 ho10 ho11 ho12 ho13',
   'changes when a call is answered, but not with what': 't37 c08 c13 s02 s03a s03b s28 q07',
-  'demotes a voter to learner, which is promoted again': 'q45 q51 q59 q60',
+  'demotes a voter to learner, which is promoted again': 'q45 q59',
   'removes a redundant guard': 't16a t35b t42a t48a s58 s59 q09 q28',
   'removes a guard against messages that no correct server sends': 'c05 s06 s14 s56',
 };

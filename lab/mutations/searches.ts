@@ -173,17 +173,7 @@ export const searches: readonly ListedSearch[] = [
     rollbacks: 1,
     echoes: 1,
   }),
-  // The next two can leave a cluster that needs its operator, so they do not heal.
-  search('earliest copy', 'q24', {
-    ...dialogues,
-    legacy: true,
-    start: 'lagging',
-    terms: 1,
-    rollbacks: 1,
-    kills: 1,
-    healEvery: 0,
-    statesMax: 1_000,
-  }),
+  // This can leave a cluster that needs its operator, so it does not heal.
   search('two lost disks', 'mv06', {
     ...dialogues,
     legacy: true,
@@ -193,24 +183,15 @@ export const searches: readonly ListedSearch[] = [
     join: true,
     healEvery: 0,
   }),
-  search('rebuilt server', 'q56 q57', {
+  search('old directories', 'q05 mb40', {
     ...dialogues,
     legacy: true,
-    start: 'rebuilt',
+    start: 'lagging',
     terms: 1,
-    entries: 1,
-    kills: 1,
-    statesMax: 1_500,
-  }),
-  search('admission', 'q05 q50 q55', {
-    ...exchanges,
-    legacy: true,
-    start: 'joining',
-    terms: 1,
-    entries: 1,
+    twin: true,
     heartbeats: 1,
-    statesMax: 6_000,
   }),
+  search('origins', 'q70 q71', { ...exchanges, origins: true, terms: 3, entries: 0, heartbeats: 1 }),
   search('second process, old leader', 't02 t03', {
     ...exchanges,
     start: 'diverged',
@@ -234,18 +215,5 @@ export const searches: readonly ListedSearch[] = [
     terms: 1,
     heartbeats: 2,
     statesMax: 5_000,
-  }),
-  // Healing would take a third of the time, and the searches before this one have tried it.
-  search('second process, kill', 'q52', {
-    ...dialogues,
-    legacy: true,
-    start: 'leader',
-    twin: true,
-    terms: 1,
-    timeouts: 2,
-    heartbeats: 2,
-    kills: 1,
-    healEvery: 0,
-    statesMax: 300_000,
   }),
 ];

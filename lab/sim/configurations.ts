@@ -63,14 +63,7 @@ export class Configurations {
   isDisplaced({ id, directory }: SimServer): boolean {
     const configured = this.current.filter(({ index }) => index > 0);
     if (configured.some((voters) => voters.slots.has(id) && !fillsSlot(voters, id, directory))) return true;
-    if (this.committed.index > 0) return this.committed.retired.includes(directory ?? '');
-    const logs = [this.cluster.safety.committedEntries, ...this.cluster.places.map(({ log }) => log)];
-    const promotions = logs.flatMap((log) => log.filter(({ kind }) => kind === 'admit'));
-    return !fillsSlot(
-      this.of(promotions.sort((a, b) => a.term - b.term || a.index - b.index)),
-      id,
-      directory,
-    );
+    return this.committed.retired.includes(directory ?? '');
   }
 
   /**

@@ -278,7 +278,7 @@ export class Safety {
     const { index, term } = entry;
     const before = votersOfLog(log.slice(0, index), this.count);
     const later = this.configurations.filter((each) => each.index > index && each.term >= term).map(votersIn);
-    const candidates = [before.index > 0 ? before : votersOfLog(log.filter(isLegacy), this.count), ...later];
+    const candidates = [before, ...later];
     if (candidates.some((voters) => isQuorum(voters, (id) => this.holds(voters, id, entry, log)))) return;
     const holders = before.members.filter((id) => this.holds(before, id, entry, log)).length;
     throw new SafetyViolation(
@@ -327,8 +327,4 @@ export class Safety {
   private require(holds: boolean, rule: string, detail: string): void {
     if (!holds) throw new SafetyViolation(rule, detail);
   }
-}
-
-function isLegacy({ kind }: Entry): boolean {
-  return kind === 'admit';
 }

@@ -9,16 +9,17 @@ import { definitionOfFault, type Fault } from './faults.js';
 import { healAll, isEstablished, type FaultContext, type FaultTimes } from './faultContext.js';
 import { Operator } from './operator.js';
 import type { Plan } from './plan.js';
+import { nothingStored } from '../../src/driver/storage.js';
 import { Prng } from '../kit/prng.js';
-import { checkLevelOfCommands } from './versions.js';
+import { checkLevelOfCommands, CONFIGURATION_LEVEL } from './versions.js';
 import { Repetition } from './repetition.js';
 import { REMOVED_NAMES_MAX, tinyLimits } from './revisions/limits.js';
 import { Safety, SafetyViolation } from './safety.js';
-import { SimDisk, type DiskCopy } from './simDisk.js';
+import { DiskLog, SimDisk, type DiskCopy } from './simDisk.js';
 import { SimNetwork } from './simNetwork.js';
 import { SimServer, type SimProcess, type SimServerEvents, type SimServerSettings } from './simServer.js';
 import type { VirtualTime } from './simHost.js';
-import { changeIn, fillsSlot, isConfiguration, isQuorum } from './voters.js';
+import { changeIn, fillsSlot, isConfiguration, isQuorum, oldIdentity } from './voters.js';
 
 const TICK_MS = 10;
 const ELECTION_MIN_TICKS = 60;
@@ -135,6 +136,10 @@ export class SimCluster implements FaultContext {
     });
     this.settings = { ...settingsOf(plan), mayStart: (id) => this.operator.mayStart(id), ...own };
     this.servers = Array.from({ length: plan.servers }, (_, id) => this.newServer(id));
+    const [firstOlder] = plan.levels?.older ?? [];
+    if (firstOlder !== undefined && (plan.levels?.olderLevels?.[firstOlder] ?? 0) < CONFIGURATION_LEVEL)
+      for (const { id, disk } of this.servers.slice(0, initialServers))
+        disk.putBack({ ...nothingStored, identity: oldIdentity(`${id}.0`), log: DiskLog.of([]) });
     this.places = [...this.servers];
     this.safety = new Safety(this.places, initialServers);
     this.safety.onCommitted = (id, entry) => this.noteCommitted(id, entry);

@@ -25,7 +25,7 @@ const CHECK_MS = 1_000;
 const SILENCE_MS = 6_000;
 
 /** A cluster that began below this level has no configuration until it has reached it. */
-const CONFIGURATION_LEVEL = 2;
+export const CONFIGURATION_LEVEL = 2;
 
 /** Raft alone, for a plan without levels: it reports none, and raises none. */
 export const versionWithoutLevels: ServerVersion = (options) => {
@@ -56,7 +56,6 @@ export function versionServingAt(
         ...raft,
         level: levels.highest,
         openingCommands: levels.openingCommands,
-        hasFixedMembers: lowest < CONFIGURATION_LEVEL,
       },
       transport: levels.watching(transport),
       listener,

@@ -1,7 +1,8 @@
 // Who counts towards a quorum according to a log. The checks do not use the core's code for this, because they would
 // then share its mistakes.
+import { newIdentity } from '../../src/raft/membership/bootstrap.js';
 import type { Change, ConfigurationRecord } from '../../src/raft/membership/configuration.js';
-import type { Entry, NodeId } from '../../src/raft/types.js';
+import type { Entry, Identity, NodeId } from '../../src/raft/types.js';
 
 export interface Voters {
   /** The index of the configuration entry; 0 if the log holds none. */
@@ -37,20 +38,12 @@ export function changeIn(entry: Entry): Change['kind'] | undefined {
   return isConfiguration(entry) ? (JSON.parse(entry.command) as ConfigurationRecord).change?.kind : undefined;
 }
 
-/**
- * The newest configuration in the log. Without one, the servers of the cluster file are the voters, with the
- * directories that `admit` entries name.
- */
+/** The newest configuration in the log. Without one, the servers of the cluster file are the voters. */
 export function votersOfLog(log: readonly Entry[], servers: number): Voters {
   const configuration = log.findLast(isConfiguration);
   if (configuration !== undefined) return votersIn(configuration);
   const members = Array.from({ length: servers }, (_, id) => id);
   const slots = new Map<NodeId, string | undefined>(members.map((id) => [id, undefined]));
-  for (const { kind, command } of log) {
-    if (kind !== 'admit') continue;
-    const [id, directory] = command.split(' ');
-    if (slots.has(Number(id))) slots.set(Number(id), directory);
-  }
   return { index: 0, members, slots, retired: [] };
 }
 
@@ -63,4 +56,9 @@ export function fillsSlot({ slots }: Voters, id: NodeId, directory: string | nul
 /** Whether the condition holds for more than half of the voter slots. */
 export function isQuorum({ slots }: Voters, holds: (id: NodeId) => boolean): boolean {
   return 2 * [...slots.keys()].filter(holds).length > slots.size;
+}
+
+/** The identity of an old directory, whose cluster has no configuration. */
+export function oldIdentity(directory: string): Identity {
+  return { ...newIdentity(directory), cluster: 'old', standing: 'voter' };
 }

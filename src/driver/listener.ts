@@ -40,6 +40,8 @@ export interface NodeListener {
   /** Reasons for the core's decisions; never empty. */
   traced?(records: readonly TraceRecord[]): void;
   lifecycleChanged?(state: LifecycleState): void;
+  /** This server in memory has dropped the entries up to this index, and its state, for a log of a later origin. */
+  startedOver?(lastApplied: number): void;
   /** Reported once per outage, not for each failed request. */
   peerUnreachable?(peer: NodeId, reason: string): void;
   /** Reported at a peer's first response, and at its first response after an outage. */
@@ -102,6 +104,7 @@ export function listeners(
     roleChanged: toAll('roleChanged'),
     traced: toAll('traced'),
     lifecycleChanged: toAll('lifecycleChanged'),
+    startedOver: toAll('startedOver'),
     peerUnreachable: toAll('peerUnreachable'),
     peerReachable: toAll('peerReachable'),
     peerMismatchChanged: toAll('peerMismatchChanged'),

@@ -1,9 +1,9 @@
 import type { CoreStatus } from '../raft/status.js';
 import type { NodeId, MismatchReason } from '../raft/types.js';
 
-const DISKLESS_FIX = 'restart it with --data-dir (to move a cluster into memory, stop all its servers first)';
+const DISKLESS_FIX = 'give --data-dir to all servers or to none';
 
-/** Completes a sentence about an in-memory server in a cluster that has a configuration. */
+/** Completes a sentence about an in-memory server in a cluster of data directories. */
 export const WITHOUT_DIRECTORY =
   'runs without --data-dir in a cluster of data directories, so it follows the log and serves clients, but never ' +
   'votes or counts towards a quorum: restart it with --data-dir';
@@ -44,12 +44,9 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced' |
         "server's data"
       );
     case 'peerDiskless':
-      return `server ${peer} runs without --data-dir, although it has a data directory, so it is ignored: ${DISKLESS_FIX}`;
+      return `server ${peer} runs without --data-dir, unlike this server, so it is ignored: ${DISKLESS_FIX}`;
     case 'selfDiskless':
-      return (
-        `this server runs without --data-dir, although server ${peer} knows it to have a data directory, so it neither ` +
-        `votes nor stores entries: ${DISKLESS_FIX}`
-      );
+      return `server ${peer} has a data directory, unlike this server, so it is ignored: ${DISKLESS_FIX}`;
     case 'neverVotes':
       return `this server ${WITHOUT_DIRECTORY}`;
     case 'replaced':

@@ -414,6 +414,16 @@ export class RaftNode<Result> implements PeerRequestHandler {
     for (const done of this.transferCallbacks.splice(0)) done(end);
   }
 
+  /** Restarts with an empty log and state, because the other servers have begun a later log in memory. */
+  private startOver(): void {
+    const { storage, stateMachine } = this.options;
+    this.takeDown('crashed', 'steppedDown', 'the cluster has started anew while the call waited');
+    storage.dropLog?.();
+    this.listener.startedOver?.(stateMachine.lastApplied);
+    stateMachine.load().install(0);
+    this.restore();
+  }
+
   private fail(error: Error): void {
     if (this.takeDown('failed', 'failedWhileWaiting', `this server cannot continue: ${error.message}`))
       this.listener.failed?.(error);
@@ -516,6 +526,10 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.core === undefined) return;
     const output = this.core.step(input);
     if (this.core.isReplaced && this.takeDown('replaced', 'stoppedWhileWaiting', REPLACED)) return;
+    if (this.core.isOutranked) {
+      this.startOver();
+      return;
+    }
     if (output === NOTHING) return;
     if (output.configuration !== null) this.followConfiguration(output.configuration);
     const deliver = (message: Message): void => {

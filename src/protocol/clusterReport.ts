@@ -11,6 +11,7 @@ export interface ClusterReport {
   readonly isConfigured: boolean;
   /** Whether the server has a data directory that holds at most the beginning of a bootstrap. */
   readonly isNew: boolean;
+  readonly hasDirectory: boolean;
   readonly knowsLeader: boolean;
   readonly isRetired: boolean;
   readonly files: number;
@@ -36,6 +37,7 @@ export function clusterReportIn(status: ParsedValue): ClusterReport | undefined 
       cluster === '' &&
       status.get('standing') === 'founder' &&
       (isConfigured || status.get('lastIndex') === 0),
+    hasDirectory: status.get('standing') !== '',
     knowsLeader: Number(status.get('leader')) >= 0,
     isRetired: status.get('lifecycle') === 'replaced',
     files: Number(status.get('files')),

@@ -90,8 +90,6 @@ export function storeFull(limit: StoreLimit, explanation: string): ServiceError 
 export const changeRefusals: Readonly<Record<ChangeRefusal, string>> = {
   inMemory:
     'the leader keeps its state in memory, and would forget the change at a restart; only a cluster whose servers all have --data-dir can change its members',
-  notUpgraded:
-    'the cluster has no configuration yet, and gets one only when all of its servers are up, are voters, and run with --data-dir',
   staleConfiguration: 'the members have changed since you listed them; list them again',
   changeInProgress: 'another membership change or a leadership transfer is in progress; try again',
   noMajority:

@@ -1,5 +1,12 @@
 import type { Entry, NodeId } from './types.js';
 
+/** The log of a new leader. */
+export interface OpenedLog {
+  readonly isEmpty: boolean;
+  /** Whether it holds nothing but the configuration of a bootstrap. */
+  readonly isBootstrap: boolean;
+}
+
 /** Everything that shapes a core's behaviour. Times are counted in ticks of the driver's clock. */
 export interface RaftConfig {
   readonly id: NodeId;
@@ -12,19 +19,15 @@ export interface RaftConfig {
   readonly roster: string;
   /** A digest of the user-assigned cluster name, if there is one. It must match regardless of cluster ids. */
   readonly nameHash?: string;
-  /**
-   * Bootstraps without a configuration, as a cluster does that has a server in memory. Only simulations set this.
-   *
-   * @default false
-   */
-  readonly hasFixedMembers?: boolean;
   /** The feature level of this binary, which is sent with every message. Raft itself does not use it. */
   readonly level?: number;
+  /** The commands that must precede all proposals of a new leader's term. If there are any, they replace the no-op. */
+  readonly openingCommands?: (log: OpenedLog) => readonly string[];
   /**
-   * The commands that must precede all proposals of a new leader's term. If there are any, they take the place of the no-op.
-   * @param isNewCluster whether the log holds nothing but the configuration of a bootstrap
+   * For a server in memory: the origin of its log, if it has one (membership/origin.ts).
+   * @param first the first entry; undefined if the log is empty, or if the state machine must be asked in its place
    */
-  readonly openingCommands?: (isNewCluster: boolean) => readonly string[];
+  readonly originOf?: (first: Entry | undefined) => number | undefined;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**

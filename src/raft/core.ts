@@ -5,6 +5,7 @@ import { LeadershipTransfer } from './leadershipTransfer.js';
 import { Invariants } from './invariants.js';
 import { RaftLog, type LogTail, type ReleasedEntries } from './log.js';
 import { Membership } from './membership/membership.js';
+import { outrankedLog } from './membership/origin.js';
 import { NOTHING, type Input, type Output, type ReadConfirmation, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
 import { adoptSnapshot, diskShort, installSnapshot } from './snapshot.js';
@@ -75,6 +76,8 @@ export class RaftCore {
   private readonly invariants: Invariants;
   /** The leadership transfer in progress. It outlives this server's leadership, until the new leader is known. */
   private transfer: LeadershipTransfer | null = null;
+  /** Whether committed entries are outranked (rule O2). The driver must start a new core without log and state. */
+  isOutranked = false;
 
   /**
    * @param randomElectionTicks returns a new election timeout, in ticks, each time it is called
@@ -362,7 +365,7 @@ export class RaftCore {
   private receive(message: Message): void {
     const { state } = this;
     if (message.to !== state.id || !this.membership.isPeer(message)) return;
-    if (!this.acceptsSender(message)) return;
+    if (!this.acceptsOrigin(message) || !this.acceptsSender(message)) return;
     if (message.term > state.term + TERM_JUMP_MAX) return;
     if (message.term < state.term) {
       // A response of an earlier term is obsolete.
@@ -381,6 +384,24 @@ export class RaftCore {
       this.roles.becomeFollower(term, null);
     }
     this.handle(message);
+  }
+
+  /** Rules O2 and O3. A refusal carries the origin, so that its recipient drops its log. */
+  private acceptsOrigin(message: Message): boolean {
+    const { state, roles } = this;
+    // A server of another cluster must not cost this one its log.
+    if (message.sender?.origin === undefined || message.sender.roster !== state.config.roster) return true;
+    const outranked = outrankedLog(state, message);
+    if (outranked === 'sender') {
+      if (isRequest(message)) this.refuse(message, 'history');
+      else roles.leader?.followers.get(message.from)?.unreachable();
+    } else if (outranked === 'own' && state.commitIndex > 0) this.isOutranked = true;
+    else if (outranked === 'own') {
+      roles.stepDown();
+      state.truncateFrom(1);
+    }
+    const isAboutOrigin = message.type === 'refusal' && message.reason === 'history';
+    return outranked !== 'sender' && !this.isOutranked && !isAboutOrigin;
   }
 
   private acceptsSender(message: Message): boolean {

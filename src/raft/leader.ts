@@ -141,10 +141,15 @@ export class Leader {
    * leader learns of their commit.
    */
   read({ request, follower, confirmation }: ReadRequest): void {
+    const { config, draft } = this.state;
     const index = Math.max(this.termStartIndex, this.conditionalCommitIndex);
-    if (follower !== undefined) this.followers.get(follower)?.awaited();
-    if (follower !== undefined && this.isConfirmedBy(follower, confirmation))
-      this.state.draft.readable.push({ request, index });
+    const progress = follower === undefined ? undefined : this.followers.get(follower);
+    progress?.awaited();
+    // Until it has answered, a follower in memory may hold a log of another origin, in which the index means nothing.
+    if (progress !== undefined && progress.contactTicks === undefined && config.originOf !== undefined)
+      draft.dropped.push({ request, reason: 'notLeader', leader: null });
+    else if (follower !== undefined && this.isConfirmedBy(follower, confirmation))
+      draft.readable.push({ request, index });
     else this.reads.add(request, index);
   }
 
@@ -167,7 +172,7 @@ export class Leader {
     this.endBootstrap();
     const progress = this.followers.get(from);
     const directory = sender?.directory ?? '';
-    if (progress === undefined || (directory === '' && !this.membership.isConfigured)) return;
+    if (progress === undefined || this.membership.identity === null) return;
     if (progress.directory !== null && progress.directory !== directory) progress.startOver();
     progress.directory = directory;
     progress.setVoter(this.membership.counts(from, sender));
@@ -538,7 +543,6 @@ export class Leader {
     }
     const { snapshot, nextChunk } = transfer;
     const { configuration } = snapshot;
-    const admissions = configuration === undefined ? this.membership.identity?.admitted : undefined;
     state.send({
       type: 'installSnapshot',
       from: state.id,
@@ -549,7 +553,6 @@ export class Leader {
       chunkCount: snapshot.chunks.length,
       data: snapshot.chunks.at(nextChunk) ?? '',
       ...(configuration && { configuration }),
-      ...(admissions === undefined ? {} : { admissions }),
       hasQuorum: this.hasQuorum,
       sequence: progress.sentChunk(this.reads.round),
       readRound: this.reads.round,

@@ -62,7 +62,6 @@ export interface ChangeRequest {
 /** Why a leader refused a membership change. */
 export type ChangeRefusal =
   | 'inMemory'
-  | 'notUpgraded'
   | 'staleConfiguration'
   | 'changeInProgress'
   | 'noMajority'

@@ -133,11 +133,12 @@ export class Roles {
     this.follower.forgetPartialSnapshot();
     membership.rollback.isRecognised = true;
     this.leader = new Leader(state, membership, state.log.lastIndex + 1);
-    const bootstrap = membership.bootstrapEntry();
-    if (bootstrap !== undefined) this.leader.append(...bootstrap);
+    const bootstrap = membership.bootstrapConfiguration();
+    if (bootstrap !== undefined) this.leader.append('configuration', JSON.stringify(bootstrap));
+    const { lastIndex } = state.log;
     // The successor of a leader that failed during the bootstrap may have received the first entry alone.
-    const isNewCluster = state.log.lastIndex === 1 && membership.isConfigured && state.snapshot === null;
-    const commands = state.config.openingCommands?.(isNewCluster) ?? [];
+    const isBootstrap = lastIndex === 1 && membership.isConfigured && state.snapshot === null;
+    const commands = state.config.openingCommands?.({ isBootstrap, isEmpty: lastIndex === 0 }) ?? [];
     for (const command of commands) this.leader.append('command', command);
     if (bootstrap === undefined && commands.length === 0) this.leader.append('noop', '');
   }

@@ -11,7 +11,7 @@ export interface EntryId {
  * One entry of the replicated log.
  * - `noop` is appended by a leader that is elected and has no other entry (section 8), and when it aborts a leadership transfer.
  * - `configuration` lists the members (membership/configuration.ts). The first leader appends one instead of a no-op.
- * - `cluster` and `admit` bootstrap a cluster without a configuration, and promote its learners (membership/fixedMembership.ts).
+ * - `cluster` and `admit` occur in old logs, and have no effect.
  * - `command` holds text that only the state machine interprets.
  */
 export interface Entry extends EntryId {
@@ -36,12 +36,6 @@ export interface Incarnation {
   readonly run: string;
 }
 
-/** A learner promotion: the `admit` entry at `index` made `directory` the server's voting data directory. */
-export interface Promotion {
-  readonly directory: string;
-  readonly index: number;
-}
-
 /** The identity of a data directory, stored alongside term and vote. In-memory servers have none. */
 export interface Identity {
   /** The cluster id; null until a bootstrap member has learned it. */
@@ -53,18 +47,15 @@ export interface Identity {
    * configuration; a directory that joins a cluster with a configuration stores `learner`.
    */
   readonly standing: MemberStatus;
-  /** Whether the cluster had a configuration when this directory joined it. */
+  /** Release 0.9 needs this member and `founders`, which is empty except in old directories. */
   readonly isConfigured?: true;
+  readonly founders: Readonly<Record<NodeId, string>>;
   /** Whether this directory has lost its voter slot, and must never be used again. */
   readonly isRetired?: true;
   readonly starts: number;
   readonly run: string;
   /** The last known incarnation of each peer, by server id, either seen directly or reported by the leader. */
   readonly met: Readonly<Record<NodeId, Incarnation>>;
-  /** The directories that the `cluster` entry names. */
-  readonly founders: Readonly<Record<NodeId, string>>;
-  /** The latest committed `admit` entry of each server that has one. */
-  readonly admitted?: Readonly<Record<NodeId, Promotion>>;
 }
 
 /** The sender metadata of a message, which the receiver validates before it processes the message. */
@@ -83,6 +74,9 @@ export interface Sender extends Incarnation {
   readonly standing: MemberStatus;
   /** The highest feature level that the sender's release supports. */
   readonly level?: number;
+  /** In memory: the origin of the sender's log, and whether its first entry is still uncommitted. */
+  readonly origin?: number;
+  readonly isOriginOpen?: true;
 }
 
 /**
@@ -136,11 +130,6 @@ interface Envelope {
    * entries, unless they are probes.
    */
   readonly met?: Incarnation;
-  /**
-   * Without a configuration: the recipient's latest `admit` entry in the sender's log. Omitted if there is none, and
-   * from appends that carry entries, unless they are probes.
-   */
-  readonly admitted?: Promotion & { readonly isCommitted: boolean };
 }
 
 /** `term` is the term the sender would campaign in, one above its own. */
@@ -269,8 +258,6 @@ export interface InstallSnapshot extends Envelope {
   readonly data: string;
   /** As in the `Snapshot`. */
   readonly configuration?: Entry;
-  /** The `admit` entries that the leader knows to be committed; the receiver will never see them in its log. */
-  readonly admissions?: Identity['admitted'];
   readonly hasQuorum: boolean;
   readonly sequence: number;
   readonly readRound: number;
@@ -301,9 +288,8 @@ export type RequestMessage = PreVote | RequestVote | LeaderRequest;
 export type RefusalReason = 'roster' | 'cluster' | 'history';
 
 /**
- * The reason for a peer mismatch as it is reported to the operator. The last two mean that a server known to have a
- * data directory (this server or the peer) was started without it. On the wire both are sent as `cluster`, which all
- * releases understand.
+ * The reason for a peer mismatch as it is reported to the operator. The last two mean that only one of the two (this
+ * server or the peer) runs without a data directory. On the wire both are sent as `cluster`.
  */
 export type MismatchReason = RefusalReason | 'selfDiskless' | 'peerDiskless';
 

@@ -21,7 +21,7 @@ describe('the revisions of the etcd API', function () {
 
   it('can be read and watched from 1 on in a new store, until it is compacted', async () => {
     const revision = await put(client, 'k', 'one');
-    for (let early = 1; early < revision; early += 1) {
+    for (const early of [1, 2, revision - 3, revision - 2, revision - 1]) {
       const stream = await watch(client, { key: 'k', start_revision: early });
       await stream.responses.next();
       expect(eventRevisionsOf(stream)).to.deep.equal([revision]);

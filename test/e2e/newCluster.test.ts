@@ -7,12 +7,14 @@ describe('the first transaction of a new cluster', function () {
 
   for (const durable of [false, true])
     it(`works at once ${durable ? 'with directories' : 'in memory'}, even with one server down`, async () => {
-      const { cluster, leader } = await Cluster.startWithLeader(3, {
+      const cluster = await Cluster.start(3, {
         durable,
         flags: quickElections,
-        up: [0, 1],
+        ...(!durable && { up: [0, 1] }),
         inProcess: true,
       });
+      if (durable) await cluster.crash(2);
+      const leader = await cluster.leader();
       const post = async (id: number, path: string, body: object): Promise<unknown> => {
         const response = await fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, {
           method: 'POST',
@@ -26,7 +28,7 @@ describe('the first transaction of a new cluster', function () {
       });
       expect(outcome).to.include({ applied: true });
 
-      await cluster.startServer(2);
+      await (durable ? cluster.restore(2) : cluster.startServer(2));
       const { revision } = outcome as { readonly revision: number };
       expect(await post(2, '/records', { keys: ['k'] })).to.deep.include({
         keys: [{ name: 'k', revision, value: 1, created: revision, version: 1 }],

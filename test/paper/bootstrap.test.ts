@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { accept, append } from '../support/coreHarness.js';
-import { from, member, Server } from '../support/directories.js';
+import { from, Server } from '../support/directories.js';
 import { MembershipCluster } from '../support/membershipCluster.js';
 
 /** Server 0 is elected by these processes, none of which has received its first entry. */
@@ -127,72 +127,6 @@ describe('the first configuration', () => {
       expect([cluster.at('1').status.lastIndex, isCommitted()]).to.deep.equal([2, false]);
       cluster.at('0').flush();
       expect(isCommitted()).to.equal(true);
-    });
-  });
-
-  describe('without a configuration', () => {
-    it('a leader that has met a server in memory bootstraps so, and never upgrades', () => {
-      const cluster = new MembershipCluster(3);
-      cluster.start('2b', { hasDirectory: false });
-      cluster.elect('0', '0 1 2b');
-      cluster.at('0').step({ type: 'upgradeMembership' });
-      const outcome = cluster.change('0', { kind: 'add', id: 3, address: 'host:1' });
-      cluster.run('0 1 2b', undefined, 11);
-      expect([cluster.at('0').core.entryAt(1)?.kind, outcome()]).to.deep.equal(['cluster', 'notUpgraded']);
-      expect(cluster.at('0').status.configuration.index).to.equal(0);
-    });
-
-    /** A cluster that an older release has bootstrapped, and whose servers have all been upgraded since. */
-    function upgraded(): MembershipCluster {
-      const config = { hasFixedMembers: true };
-      const cluster = MembershipCluster.running(3, config);
-      for (const name of ['0', '1', '2']) cluster.at(name).restart({ hasFixedMembers: false });
-      cluster.elect('0', '0 1 2');
-      return cluster;
-    }
-
-    it('U1: a request that names no directory is refused by a learner, whose vote an older candidate would count', () => {
-      const cluster = upgraded();
-      cluster.start('2b');
-      cluster.elect('1', '1 2b');
-      expect(cluster.at('2b').status).to.include({ standing: 'learner', votedFor: null });
-      expect(cluster.at('1').status.role).to.not.equal('leader');
-    });
-
-    it('U2: the first configuration waits for the driver, and for every server to be a voter', () => {
-      const cluster = upgraded();
-      cluster.run('0 1 2');
-      expect(cluster.at('0').status.configuration.index).to.equal(0);
-      cluster.start('2b', { hasFixedMembers: false }).isDiskHeld = true;
-      cluster.run('0 1 2b');
-      cluster.at('0').step({ type: 'upgradeMembership' });
-      cluster.run('0 1 2b');
-      expect(cluster.at('0').status.configuration.index).to.equal(0);
-      cluster.at('2b').isDiskHeld = false;
-      cluster.run('0 1 2b');
-      expect(cluster.at('1').members).to.match(/^0 1 2b/);
-      expect(cluster.at('1').status.configuration.retired).to.deep.equal(['2']);
-    });
-
-    it('U2: the server that is being removed need not answer', () => {
-      const cluster = upgraded();
-      cluster.at('0').restart();
-      cluster.elect('0', '0 1');
-      cluster.change('0', { kind: 'remove', id: 2 });
-      cluster.run('0 1');
-      expect(cluster.at('1').members).to.equal('0 1');
-    });
-
-    it('a directory that an older release has recovered becomes the only voter', () => {
-      const server = new Server(1, member('R', 'mine', 'founder'), [1, 1]);
-      server.step({ type: 'tick' });
-      server.step({ type: 'campaign' });
-      expect(server.core.status).to.include({ role: 'leader', cluster: 'R', standing: 'voter' });
-      expect(server.core.status.configuration.members.map(({ isVoter }) => isVoter)).to.deep.equal([
-        false,
-        true,
-        false,
-      ]);
     });
   });
 });

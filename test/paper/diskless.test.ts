@@ -1,77 +1,62 @@
 import { expect } from 'chai';
-import type { Identity, Message } from '../../src/raft/types.js';
-import { accept, append, only, requestVote } from '../support/coreHarness.js';
+import { accept, append, only } from '../support/coreHarness.js';
 import { from, leader, member, Server } from '../support/directories.js';
+import { MembershipCluster } from '../support/membershipCluster.js';
 
-const life = { directory: 'd1', starts: 1, run: 'r' };
 const inMemory = { cluster: null, directory: '', starts: 0, run: '' } as const;
 
-/** The ways in which server 0 may know that server 1 has a directory. */
-const knowledge: Readonly<Record<string, Partial<Identity>>> = {
-  'the first entry names its directory': { founders: { 1: 'd1' } },
-  'its directory was admitted': { admitted: { 1: { directory: 'd1', index: 1 } } },
-  'its directory was only met, as after a restore or a migration': { met: { 1: life } },
-};
-
-function campaignWithVoteOf1(server: Server): void {
-  server.step({ type: 'campaign' });
-  const vote = { from: 1, to: 0, term: 2, granted: true } as const;
-  server.receive(from({ type: 'preVoteResponse', ...vote }, inMemory));
-  server.receive(from({ type: 'requestVoteResponse', ...vote }, inMemory));
-}
-
-describe('a server that runs without its data directory', () => {
-  for (const [how, known] of Object.entries(knowledge))
-    describe(`when ${how}`, () => {
-      const durable = (): Server => new Server(0, { ...member('X', 'mine'), ...known }, [1]);
-
+describe('a server without a data directory', () => {
+  for (const { title, identity } of [
+    { title: 'a new directory', identity: null },
+    { title: 'an old directory without a configuration', identity: member('X', 'mine') },
+  ])
+    describe(`beside ${title}`, () => {
       it('elects nobody', () => {
-        const server = durable();
-        campaignWithVoteOf1(server);
-        expect(server.core.status).to.include({ role: 'preCandidate', term: 1 });
-        expect([...server.core.status.mismatches]).to.deep.equal([[1, 'peerDiskless']]);
+        const server = new Server(0, identity);
+        server.step({ type: 'campaign' });
+        const vote = { from: 1, to: 0, term: 1, granted: true } as const;
+        server.receive(from({ type: 'preVoteResponse', ...vote }, inMemory));
+        expect(server.core.status).to.include({ role: 'preCandidate', term: 0 });
       });
 
-      it('overwrites no log as a leader, and raises no term', () => {
-        const server = durable();
+      it('is not followed as a leader, and raises no term', () => {
+        const server = new Server(0, identity);
         const entries = [{ term: 5, index: 1, kind: 'noop', command: '' }] as const;
         const { all } = server.receive(from(append({ id: 0, term: 5 }, 1, { entries }), inMemory));
         expect(only(all, 'refusal').reason).to.equal('cluster');
-        expect(server.core.status).to.include({ term: 1, lastTerm: 1, leader: null });
+        expect(server.core.status).to.include({ term: 0, lastIndex: 0, leader: null });
       });
     });
 
   it('acknowledges no entry, and is a voter again as soon as it has its directory back', () => {
     const server = leader();
     const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
-    const [request] = all.filter((message) => message.type === 'appendEntries' && message.to === 1);
-    if (request?.type !== 'appendEntries') throw new Error('no append for server 1');
-    server.receive(from(accept(request), inMemory));
+    const answer = { ...accept(only(all, 'appendEntries', 1)), matchIndex: 2 };
+    server.receive(from(answer, inMemory));
     expect(server.core.status.commitIndex).to.equal(1);
-    server.receive(from(accept(request), { directory: 'd1', starts: 2 }));
+    server.receive(from(answer, { directory: 'd1', starts: 2 }));
     expect(server.core.status.commitIndex).to.equal(2);
-    expect(server.core.status.mismatches.size).to.equal(0);
   });
 
-  it('refuses its vote to a candidate of an earlier release, which would count it', () => {
-    const server = new Server(1, null, [], { hasDirectory: false });
-    const request: Message = from(requestVote({ id: 1, term: 1 }, 0), {}, { met: life });
-    const { all, mismatches } = server.receive(request);
-    expect(only(all, 'refusal').reason).to.equal('cluster');
-    expect(mismatches).to.deep.equal([{ peer: 0, reason: 'selfDiskless' }]);
+  it('leaves two new directories a cluster with a configuration, in which its slot is vacant', () => {
+    const cluster = new MembershipCluster(3);
+    cluster.start('2b', { hasDirectory: false });
+    cluster.elect('0', '0 1 2b');
+    cluster.run('0 1 2b');
+    expect([cluster.at('0').members, cluster.at('2b').members]).to.deep.equal(['0 1 _', '0 1 _']);
+    const { commitIndex } = cluster.at('0').status;
+    cluster.at('0').step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
+    cluster.run('0 2b');
+    expect(cluster.at('0').status.commitIndex).to.equal(commitIndex);
   });
 
-  it('is no longer reported by a follower once the leader has seen its directory again', () => {
-    const server = new Server(0, { ...member('X', 'mine'), met: { 1: life } }, [1]);
-    server.receive(from(requestVote({ id: 0, term: 1 }, 1), inMemory));
-    const lives = { 1: { ...life, starts: 2 } };
-    server.receive(from(append({ id: 0, term: 1 }, 2, { prevLogIndex: 1, prevLogTerm: 1, lives }), {}));
-    expect(server.core.status.mismatches.size).to.equal(0);
-  });
-
-  it('remains a voter if it has never had a directory', () => {
-    const server = new Server(0, { ...member('X', 'mine'), founders: { 0: 'mine', 2: 'd2' } }, [1]);
-    campaignWithVoteOf1(server);
-    expect(server.core.status.role).to.equal('leader');
+  it('forms a cluster with others in memory, and both sides report the server with a directory', () => {
+    const cluster = new MembershipCluster(3, { hasDirectory: false });
+    cluster.start('2b', { hasDirectory: true });
+    cluster.elect('0', '0 1 2b');
+    cluster.run('0 1 2b');
+    expect([...cluster.at('0').status.mismatches]).to.deep.equal([[2, 'selfDiskless']]);
+    expect([...cluster.at('2b').status.mismatches]).to.deep.equal([[0, 'peerDiskless']]);
+    expect([cluster.at('1').status.commitIndex, cluster.at('2b').status.lastIndex]).to.deep.equal([1, 0]);
   });
 });

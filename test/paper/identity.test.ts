@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { Identity, Message, NodeId, MemberStatus } from '../../src/raft/types.js';
 import { accept, append, entriesOf, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
-import { admit, agree, caughtUp, from, leader, member, Server } from '../support/directories.js';
+import { agree, caughtUp, from, leader, member, Server } from '../support/directories.js';
 
 /** The fields of an identity that tests compare. */
 function told({ identity }: { readonly identity: Identity | null }): object {
@@ -11,53 +11,7 @@ function told({ identity }: { readonly identity: Identity | null }): object {
 
 describe('a directory in a cluster without a configuration', () => {
   describe('bootstrap members', () => {
-    it('a new directory generates an id, and bootstraps a cluster with other new directories', () => {
-      const server = new Server(0);
-      server.step({ type: 'campaign' });
-      expect(told(server)).to.deep.equal({ cluster: null, directory: 'drawn1', standing: 'founder' });
-      const address = { from: 1, to: 0, term: 1, granted: true } as const;
-      const founder = { cluster: null, standing: 'founder' } as const;
-      server.receive(from({ type: 'preVoteResponse', ...address }, founder));
-      const { all } = server.receive(from({ type: 'requestVoteResponse', ...address }, founder));
-      const message = only(all, 'appendEntries', 1);
-      expect(message.entries).to.deep.equal([
-        { term: 1, index: 1, kind: 'cluster', command: 'drawn3 0:drawn1 1:theirs' },
-      ]);
-      expect(message.sender).to.include({ cluster: 'drawn3', standing: 'founder' });
-      server.receive(from(accept(message), { cluster: 'drawn3', standing: 'founder' }));
-      expect(told(server)).to.deep.equal({ cluster: 'drawn3', directory: 'drawn1', standing: 'voter' });
-    });
-
-    it('the bootstrap entry lists a directory seen only in a pre-vote, unless another directory of that server may have voted', () => {
-      const server = new Server(0);
-      server.step({ type: 'campaign' });
-      const answer = (
-        type: 'preVoteResponse' | 'requestVoteResponse',
-        peer: NodeId,
-        directory: string,
-      ): Message =>
-        from(
-          { type, from: peer, to: 0, term: 1, granted: true },
-          { cluster: null, standing: 'founder', directory },
-        );
-      server.receive(answer('preVoteResponse', 1, 'first'));
-      server.receive(answer('preVoteResponse', 2, 'seen'));
-      const late = server.core.step({ type: 'receive', message: answer('preVoteResponse', 1, 'second') });
-      expect(late.batch).to.equal(null);
-      const { all } = server.receive(answer('requestVoteResponse', 1, 'first'));
-      expect(only(all, 'appendEntries', 2).entries[0]?.command).to.equal('drawn3 0:drawn1 1:first 2:seen');
-    });
-
-    it('a bootstrap member that holds the bootstrap entry is a voter, however it learns that the entry was committed', () => {
-      const entries = [{ term: 1, index: 1, kind: 'cluster', command: 'X' }] as const;
-      const server = new Server(1);
-      server.receive(from(append({ id: 1, term: 1 }, 0, { entries }), { cluster: 'X', standing: 'founder' }));
-      expect(server.identity?.standing).to.equal('founder');
-      server.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
-      expect(server.identity).to.include({ cluster: 'X', standing: 'voter' });
-    });
-
-    it('a bootstrap member that has missed the bootstrap entry is a learner', () => {
+    it('a bootstrap member that hears of a cluster is a learner', () => {
       const founder = new Server(1);
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
       expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
@@ -156,7 +110,7 @@ describe('a directory in a cluster without a configuration', () => {
         });
         return server.core.status.lastIndex;
       };
-      expect([lastIndexWith([1, 2]), lastIndexWith([1])]).to.deep.equal([2, 1]);
+      expect([lastIndexWith([1, 2]), lastIndexWith([1])]).to.deep.equal([3, 1]);
     });
 
     it('confirms no read, though it echoes the round', () => {
@@ -181,32 +135,6 @@ describe('a directory in a cluster without a configuration', () => {
       } as const;
       server.receive(from(refused, { directory: 'new', standing: 'learner' }));
       expect(match()).to.equal(0);
-    });
-
-    it('that has caught up is taken back by an entry with the id of its directory, which the others commit', () => {
-      const server = leader();
-      const learner = { directory: 'new', standing: 'learner' } as const;
-      const progress = { type: 'appendEntriesResponse', from: 1, to: 0, term: 1, success: true } as const;
-      const rest = { matchIndex: 1, commitIndex: 1, sequence: 0, readRound: 0, conflict: null };
-      admit(server, 1, 'new');
-      expect(server.core.entryAt(2)).to.deep.equal({ term: 1, index: 2, kind: 'admit', command: '1 new' });
-      server.receive(from({ ...progress, ...rest, matchIndex: 2 }, learner));
-      expect(server.core.status.commitIndex, 'the learner alone').to.equal(1);
-      server.receive(from({ ...progress, ...rest, from: 2, matchIndex: 2 }, { directory: 'd2' }));
-      expect(server.core.status.commitIndex, 'with a voter').to.equal(2);
-    });
-
-    it('is a voter once the entry that names its directory is committed, and by no other', () => {
-      const admission = (index: number, directory: string) =>
-        ({ term: 1, index, kind: 'admit', command: `1 ${directory}` }) as const;
-      const server = new Server(1, member('X', 'mine', 'learner'));
-      const entries = [admission(1, 'before'), admission(2, 'mine')];
-      server.receive(from(append({ id: 1, term: 1 }, 0, { entries, leaderCommit: 1 }), {}));
-      expect(server.identity?.standing).to.equal('learner');
-      const more = { prevLogIndex: 2, prevLogTerm: 1, leaderCommit: 2, sequence: 2 };
-      const { all } = server.receive(from(append({ id: 1, term: 1 }, 0, more), {}));
-      expect(server.identity?.standing).to.equal('voter');
-      expect(only(all, 'appendEntriesResponse').sender?.standing).to.equal('voter');
     });
 
     it('a directory that holds less than its server has acknowledged was rolled back: it gets a new id and is a learner', () => {

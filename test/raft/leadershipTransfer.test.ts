@@ -17,6 +17,7 @@ import {
   type Outcome,
 } from '../support/coreHarness.js';
 import { overTheWire } from '../support/overTheWire.js';
+import { from, leader as durableLeader } from '../support/directories.js';
 
 const { electionMinTicks, heartbeatTicks } = defaultRaftConfig;
 
@@ -116,19 +117,12 @@ describe('a leader that transfers leadership', () => {
   });
 
   it('chooses no learner, and says so when one is asked for', () => {
-    const sender = {
-      roster: '',
-      cluster: null,
-      directory: 'new',
-      starts: 1,
-      run: 'r',
-      standing: 'learner',
-    } as const;
     const withLearner = (to?: NodeId): Outcome[] => {
-      const leader = CoreHarness.leader();
-      const asked = leader.step({ type: 'handOver', to });
-      const first = leader.receive(accept(only(asked, 'appendEntries', 1), { sender }));
-      return [first, leader.receive(accept(only(asked, 'appendEntries', 2)))];
+      const leader = durableLeader();
+      const { all } = leader.step({ type: 'handOver', to });
+      const answer = (id: NodeId, sender: object): Outcome =>
+        leader.receive(from(accept(only(all, 'appendEntries', id)), sender));
+      return [answer(1, { directory: 'new', standing: 'learner' }), answer(2, { directory: 'd2' })];
     };
     expect(
       withLearner()

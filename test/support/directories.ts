@@ -115,12 +115,3 @@ export function caughtUp(server: Server, id: NodeId, directory: string): readonl
   const rest = { matchIndex: 1, commitIndex: 1, sequence: 0, readRound: 0 };
   return server.receive(from({ ...answer, ...rest }, { directory, standing: 'learner' })).all;
 }
-
-/** Makes the leader append the `admit` entry for this directory. Returns the messages that carry the entry. */
-export function admit(server: Server, id: NodeId, directory: string): readonly Message[] {
-  const senderOf = (to: NodeId): Partial<Sender> =>
-    to === id ? { directory, standing: 'learner' } : { directory: `d${to}` };
-  return caughtUp(server, id, directory).flatMap(
-    (round) => server.receive(from(accept(round), senderOf(round.to))).all,
-  );
-}

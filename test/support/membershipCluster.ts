@@ -4,7 +4,14 @@ import { RaftCore } from '../../src/raft/core.js';
 import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import type { Input, Output } from '../../src/raft/output.js';
 import type { CoreStatus } from '../../src/raft/status.js';
-import { isRequest, type Entry, type Message, type NodeId, type Snapshot } from '../../src/raft/types.js';
+import {
+  isRequest,
+  type Entry,
+  type Identity,
+  type Message,
+  type NodeId,
+  type Snapshot,
+} from '../../src/raft/types.js';
 import { overTheWire } from './overTheWire.js';
 
 /** A process and its data directory, which share a name: the server's number, and a letter for a later directory. */
@@ -52,6 +59,14 @@ export class Process {
       this.core = new RaftCore(config, { ...stored, applied: this.applied }, () => 80, generateId);
     });
     this.step({ type: 'tick' });
+  }
+
+  /** Restarts on a directory with this identity and log, as an old release has left it. */
+  restartOn(identity: Identity, appended: readonly Entry[]): void {
+    const last = appended.at(-1) ?? { term: 0, index: 0 };
+    const unchanged = { number: 0, snapshot: null, truncateFrom: null, compactTo: null };
+    const hardState = { term: last.term, votedFor: null };
+    this.storage.persist({ ...unchanged, hardState, identity, appended, last }, () => this.restart());
   }
 
   step(input: Input): void {

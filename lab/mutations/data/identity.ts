@@ -5,7 +5,8 @@ const election = 'src/raft/election.ts';
 const follower = 'src/raft/follower.ts';
 const leader = 'src/raft/leader.ts';
 const membership = 'src/raft/membership/membership.ts';
-const fixed = 'src/raft/membership/fixedMembership.ts';
+const oldDirectories = 'src/raft/membership/oldDirectories.ts';
+const origin = 'src/raft/membership/origin.ts';
 const rollback = 'src/raft/membership/rollback.ts';
 const roles = 'src/raft/roles.ts';
 const state = 'src/raft/state.ts';
@@ -206,18 +207,6 @@ export const identityMutations: readonly Mutation[] = [
     ],
   },
   {
-    id: 'q19',
-    title: 'an entry that promotes another directory is accepted',
-    source: ours,
-    edits: [
-      {
-        file: fixed,
-        find: 'entry.command === `${state.id} ${identity.directory}`',
-        replace: 'entry.command.startsWith(`${state.id} `)',
-      },
-    ],
-  },
-  {
     id: 'q20',
     title: 'what an earlier directory acknowledged still counts',
     source: ours,
@@ -242,9 +231,9 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: core,
-        find: '    if (!this.acceptsSender(message)) return;\n    if (message.term > state.term + TERM_JUMP_MAX) return;\n',
+        find: '    if (!this.acceptsOrigin(message) ||',
         replace:
-          '    if (message.term > state.term + TERM_JUMP_MAX) return;\n    if (message.term > state.term && !isProspective(message)) this.roles.becomeFollower(message.term, null);\n    if (!this.acceptsSender(message)) return;\n',
+          '    if (message.term > state.term && message.term <= state.term + TERM_JUMP_MAX && !isProspective(message)) this.roles.becomeFollower(message.term, null);\n    if (!this.acceptsOrigin(message) ||',
       },
     ],
   },
@@ -259,12 +248,6 @@ export const identityMutations: readonly Mutation[] = [
         replace: "sender.roster !== '')",
       },
     ],
-  },
-  {
-    id: 'q24',
-    title: 'a bootstrap member without the bootstrap entry joins as a voter',
-    source: ours,
-    edits: [{ file: fixed, find: ' && this.cluster === cluster ?', replace: ' ?' }],
   },
   {
     id: 'q25',
@@ -467,86 +450,10 @@ export const identityMutations: readonly Mutation[] = [
     edits: [{ file: election, find: ' || !membership.isAnnounced', replace: '' }],
   },
   {
-    id: 'q50',
-    title: 'a server whose own log names another directory for it still counts itself',
-    source: ours,
-    edits: [
-      {
-        file: fixed,
-        find: 'return this.counts(this.state.id, this.stored.identity ?? undefined);',
-        replace: "return this.stored.identity?.standing !== 'learner';",
-      },
-    ],
-  },
-  {
-    id: 'q51',
-    title: 'the incarnation of a replaced directory overwrites that of the new directory',
-    source: ours,
-    edits: [
-      {
-        file: membership,
-        find: "return isRequest(message) ? null : 'cluster';",
-        replace: "return isRequest(message) && this.rollback.meets(message, sender) ? null : 'cluster';",
-      },
-    ],
-  },
-  {
-    id: 'q52',
-    title: 'a directory that an admit entry has replaced counts',
-    source: ours,
-    edits: [
-      {
-        file: fixed,
-        find: 'return (promotions[server]?.directory ?? founders[server] ?? directory) === directory;',
-        replace:
-          'return server !== this.state.id || (promotions[server]?.directory ?? founders[server] ?? directory) === directory;',
-      },
-    ],
-  },
-  {
-    id: 'q55',
-    title: 'a replaced directory counts until the entry that replaces it is committed',
-    source: ours,
-    edits: [
-      {
-        file: fixed,
-        find: "entries.filter(({ kind }) => kind === 'admit').reduce",
-        replace:
-          "entries.filter(({ kind, index }) => kind === 'admit' && index <= this.state.commitIndex).reduce",
-      },
-    ],
-  },
-  {
-    id: 'q56',
-    title: 'a replaced directory counts again after a restart',
-    source: ours,
-    edits: [
-      { file: fixed, find: 'reduce(withPromotion, stored ?? {})', replace: 'reduce(withPromotion, {})' },
-    ],
-  },
-  {
-    id: 'q57',
-    title: 'a replaced directory counts for a follower that got a snapshot',
-    source: ours,
-    edits: [{ file: fixed, find: 'newestOf(known, message.admissions ?? {})', replace: 'known' }],
-  },
-  {
     id: 'q59',
     title: 'what another directory has acknowledged marks this directory as rolled back',
     source: ours,
     edits: [{ file: rollback, find: 'isNamed && acknowledged', replace: 'acknowledged' }],
-  },
-  {
-    id: 'q60',
-    title: 'an uncommitted promotion retires a healthy server',
-    source: ours,
-    edits: [
-      {
-        file: fixed,
-        find: 'message.admitted?.isCommitted === true',
-        replace: 'message.admitted !== undefined',
-      },
-    ],
   },
   {
     id: 'q61',
@@ -598,14 +505,66 @@ export const identityMutations: readonly Mutation[] = [
   },
   {
     id: 'q65',
-    title: 'a process without its data directory counts for its server',
+    title: 'U1: a server in memory counts for an old directory',
     source: ours,
-    edits: [{ file: fixed, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
+    edits: [{ file: membership, find: "directory !== '' && sender?.standing", replace: 'sender?.standing' }],
   },
   {
     id: 'q66',
-    title: 'a process in memory votes although its peers know its directory',
+    title: 'F1: a new directory follows a server in memory',
     source: ours,
-    edits: [{ file: fixed, find: "return 'selfDiskless';", replace: 'return null;' }],
+    edits: [{ file: membership, find: "isInMemory ? 'peerDiskless' : null", replace: 'null' }],
+  },
+  {
+    id: 'q67',
+    title: 'an old directory that was never bound bootstraps with empty ones',
+    source: ours,
+    edits: [
+      { file: oldDirectories, find: 'else if (log.lastIndex > 0)', replace: 'else if (log.lastIndex < 0)' },
+    ],
+  },
+  {
+    id: 'q68',
+    title: 'O1: an uncommitted origin outranks an earlier committed one',
+    source: ours,
+    edits: [
+      {
+        file: origin,
+        find: 'isOriginOpen === true ? 0 : origin',
+        replace: 'origin + Number(isOriginOpen === true)',
+      },
+    ],
+  },
+  {
+    id: 'q69',
+    title: 'O2: the earlier of two committed origins wins',
+    source: ours,
+    edits: [
+      {
+        file: origin,
+        find: "lead > 0 ? 'sender' : 'own'",
+        replace: "lead > 0 !== (rankOf(own) > 0 && rankOf(sender) > 0) ? 'sender' : 'own'",
+      },
+    ],
+  },
+  {
+    id: 'q70',
+    title: 'O3: a follower drops its log for a former leader',
+    source: ours,
+    edits: [{ file: origin, find: 'isFromLeader && term >= state.term', replace: 'isFromLeader' }],
+  },
+  {
+    id: 'q71',
+    title: 'O3: a voter drops its log for a candidate',
+    source: ours,
+    edits: [{ file: origin, find: 'isFromLeader && term >= state.term', replace: 'term >= state.term' }],
+  },
+  {
+    id: 'q72',
+    title: 'a follower that has not answered gets a read index',
+    source: ours,
+    edits: [
+      { file: leader, find: ' && config.originOf !== undefined', replace: ' && config.originOf === null' },
+    ],
   },
 ];

@@ -25,7 +25,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'return names(this.state.configuration, from, sender?.directory ?? null);',
+        find: 'return names(this.state.configuration, from, directory);',
         replace: 'return memberOf(this.state.configuration, from)?.isVoter === true;',
       },
     ],
@@ -74,7 +74,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: "if (this.hasConfiguredCluster && isRequest(message) && (sender?.directory ?? '') === '') return 'cluster';",
+        find: "if (this.cluster !== null && isRequest(message) && (sender?.directory ?? '') === '') return 'cluster';",
         replace: '',
       },
     ],
@@ -231,19 +231,13 @@ export const membershipMutations: readonly Mutation[] = [
     id: 'mb21',
     title: 'C7: a change needs no live majority of the new configuration',
     source: rules,
-    edits: [
-      {
-        file: changes,
-        find: 'return alive >= (next === null ? this.state.majority : quorumOf(next));',
-        replace: 'return alive >= 1;',
-      },
-    ],
+    edits: [{ file: changes, find: 'return alive >= quorumOf(next);', replace: 'return alive >= 1;' }],
   },
   {
     id: 'mb22',
     title: 'C7: answers from before the read round confirm a change',
     source: rules,
-    edits: [{ file: changes, find: 'if (ackedRound >= round && (', replace: 'if ((' }],
+    edits: [{ file: changes, find: 'if (ackedRound >= round && names(', replace: 'if (names(' }],
   },
   {
     id: 'mb23',
@@ -326,8 +320,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'if (!this.isConfigured) return this.fixed.counts(from, sender);',
-        replace: 'if (!this.isConfigured || this.isBootstrapping) return this.fixed.counts(from, sender);',
+        find: 'if (this.isConfigured) return names(',
+        replace: 'if (this.isConfigured && !this.isBootstrapping) return names(',
       },
       {
         file: leader,
@@ -415,8 +409,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'this.hasConfiguredCluster || sender.cluster !== this.cluster',
-        replace: 'sender.cluster !== this.cluster',
+        find: "if (!isBound(sender)) return 'unbound';",
+        replace: "if (!isBound(sender)) return sender.cluster === this.cluster ? null : 'unbound';",
       },
     ],
   },
@@ -432,19 +426,13 @@ export const membershipMutations: readonly Mutation[] = [
     id: 'mb40',
     title: 'U1: a directory counts although it calls itself a learner',
     source: rules,
-    edits: [
-      {
-        file: 'src/raft/membership/fixedMembership.ts',
-        find: "claim?.standing !== 'learner' && this.names(",
-        replace: 'this.names(',
-      },
-    ],
+    edits: [{ file: membership, find: " && sender?.standing !== 'learner'", replace: '' }],
   },
   {
     id: 'mb41',
-    title: 'U1: a cluster with a server in memory is bootstrapped by a configuration',
+    title: 'U2: the first configuration does not wait for a server that is down',
     source: rules,
-    edits: [{ file: membership, find: 'this.bootstrap.hasPeerInMemory || ', replace: '' }],
+    edits: [{ file: changes, find: ' && peers.every((peer) => peer.directory !== null)', replace: '' }],
   },
   {
     id: 'mb42',
@@ -455,18 +443,6 @@ export const membershipMutations: readonly Mutation[] = [
         file: changes,
         find: 'progress?.isVoter === true ? progress.directory',
         replace: 'progress !== undefined ? progress.directory',
-      },
-    ],
-  },
-  {
-    id: 'mb43',
-    title: 'U2: a cluster gets a configuration before the driver allows it',
-    source: rules,
-    edits: [
-      {
-        file: changes,
-        find: '    if (!this.isUpgradeDue && this.request === null) return undefined;\n',
-        replace: '',
       },
     ],
   },

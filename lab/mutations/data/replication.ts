@@ -193,13 +193,7 @@ export const replication: readonly Mutation[] = [
     id: 't55c',
     title: 'a follower is put off although its clients wait for what it lacks',
     source: 'our own',
-    edits: [
-      {
-        file: leader,
-        find: 'if (follower !== undefined) this.followers',
-        replace: 'if (follower === -1) this.followers',
-      },
-    ],
+    edits: [{ file: leader, find: '    progress?.awaited();\n', replace: '' }],
   },
   {
     id: 't55d',

@@ -1,3 +1,4 @@
+import { nothingStored } from '../../../src/driver/storage.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import { Leader } from '../../../src/raft/leader.js';
 import type { Membership } from '../../../src/raft/membership/membership.js';
@@ -58,9 +59,7 @@ export function settingsOf(
   const isPaper = mode === 'paper';
   return {
     serverCount: servers,
-    // The members never change here. A bootstrap with a configuration takes another round of messages, after which
-    // the links of earlier releases would show other runs.
-    raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0, hasFixedMembers: true },
+    raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0 },
     tickMs: TICK_MS,
     deferredTicksMax: 0,
     electionMinTicks: defaultRaftConfig.electionMinTicks,
@@ -79,6 +78,9 @@ export type Speed = (typeof speeds)[number];
 
 /** The longest piece of a snapshot; that of an empty state has one. */
 const CHUNK_CHARS = 1000;
+
+/** Marks an identity until {@link writeAtFirstCommit} replaces it. */
+const NOTHING_COMMITTED = { 0: '' };
 
 /** The parts of a world that have a start. */
 interface StartedWorld {
@@ -117,10 +119,11 @@ function committedAt({ servers }: Start): readonly Entry[] {
 function fillDisk(disk: SimDisk, id: NodeId, start: Start): void {
   const { term, votedFor, commitIndex, isLearner, log } = serverIn(start, id);
   const last = log[commitIndex - 1];
-  const isBootstrapped = start.servers.some((server) => server.log.length > 0);
   disk.putBack({
     hardState: { term, votedFor },
-    identity: isBootstrapped ? identityOf(id, isLearner) : null,
+    identity: start.servers.some((server) => server.log.length > 0)
+      ? identityOf(id, isLearner)
+      : unusedIdentityOf(id),
     snapshot: last === undefined ? null : { last: { term: last.term, index: last.index }, chunks: noState() },
     log: DiskLog.of(log),
   });
@@ -163,6 +166,32 @@ function identityOf(id: NodeId, isLearner: boolean): Identity {
     run: `run-${id}`,
     met: {},
     founders: {},
+  };
+}
+
+function unusedIdentityOf(id: NodeId): Identity {
+  return { ...identityOf(id, false), starts: 0, run: '', founders: NOTHING_COMMITTED };
+}
+
+/** Starts servers with empty logs. They know their cluster, because its bootstrap is no part of the paper's Raft. */
+export function beginEmpty(servers: readonly SimServer[]): void {
+  for (const server of servers) {
+    server.disk.putBack({ ...nothingStored, identity: unusedIdentityOf(server.id), log: DiskLog.of([]) });
+    server.start();
+  }
+}
+
+/**
+ * Makes a new server write to its disk at its first commit, as one does that learns the id of its cluster. A link holds
+ * only a seed and actions, so without that write the saved links would show other runs.
+ */
+export function writeAtFirstCommit({ node }: SimProcess): void {
+  const { state, membership } = (node as unknown as { core: CoreParts }).core;
+  const followCommitted = membership.followCommitted.bind(membership);
+  membership.followCommitted = () => {
+    followCommitted();
+    if (state.commitIndex > 0 && 0 in (membership.identity?.founders ?? {}))
+      membership.stored.update({ founders: {} });
   };
 }
 

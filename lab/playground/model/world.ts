@@ -19,7 +19,16 @@ import {
 import { contradictionIn, answerWords, CallLog, KEY, questionWords, type ObservedCall } from './calls.js';
 import { propertyBrokenBy } from './reasons.js';
 import { EventLog } from './eventLog.js';
-import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } from './setup.js';
+import {
+  beginEmpty,
+  writeAtFirstCommit,
+  CLOCK_SKEW,
+  diskOf,
+  settingsOf,
+  TICK_MS,
+  type WorldSetup,
+  beginWith,
+} from './setup.js';
 import type { Start } from '../../../src/protocol/pageLinks.js';
 import { messageName } from './messageText.js';
 import {
@@ -99,7 +108,7 @@ export class World implements Scene {
     }
     this.eventLog = new EventLog(this.servers, () => this);
     this.safety.onCommitted = (id, entry) => this.eventLog.committed(id, entry);
-    if (setup.start === undefined) for (const server of this.servers) server.start();
+    if (setup.start === undefined) beginEmpty(this.servers);
     else this.begin(setup.start);
     this.beat();
   }
@@ -361,6 +370,8 @@ export class World implements Scene {
       lifecycle: (id, state) => {
         this.trace.note('lifecycle', id, [], () => state);
         this.eventLog.lifecycle(id, state);
+        const process = this.servers[id]?.process;
+        if (state === 'running' && process !== undefined) writeAtFirstCommit(process);
       },
       changed: () => undefined,
       broken: (error) => this.broken(error),

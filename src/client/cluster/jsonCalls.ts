@@ -175,7 +175,7 @@ function serverTimeoutMs(timeoutMs: number): number {
 }
 
 /** How much of an error page is shown. */
-const ERROR_TEXT_LENGTH = 200;
+const ERROR_TEXT_LENGTH = 400;
 
 /**
  * The content of a reply to a message. For a get, the value, or undefined for a missing key; undefined for a put or an

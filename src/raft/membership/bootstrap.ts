@@ -20,7 +20,7 @@ export function isBound({ cluster, standing }: Sender): boolean {
 /**
  * Collects the data directories for the first configuration of a new cluster. The rules of the bootstrap are:
  *
- *     F1  Without a configuration, votes count by server number. A directory with `--join` takes no part.
+ *     F1  The votes of directories count by server number. One with `--join` takes no part, nor a server in memory.
  *     F2  The winner generates the cluster id, and appends the first configuration, which counts at once.
  *     F3  The leader's directory is bound to the id when that entry commits, and any other by the first message of a
  *         bound one. A bound directory refuses other ids (`Membership.bind`, `Membership.reasonToRefuse`).
@@ -30,8 +30,6 @@ export function isBound({ cluster, standing }: Sender): boolean {
  *         (`Leader.committedWith`, `Leader.endBootstrap`).
  */
 export class Bootstrap {
-  /** Whether a peer is known to run without a data directory. */
-  hasPeerInMemory = false;
   /** The directory that each peer was last seen with, and the last term in which it voted for this server. */
   private readonly seen = new Map<NodeId, { readonly directory: string; readonly votedIn: number }>();
 
@@ -40,7 +38,6 @@ export class Bootstrap {
   /** Records the sender of a message that arrives before this directory is bound. */
   heard(message: Message): void {
     const { from, sender, term } = message;
-    if (sender?.configuration === undefined) this.hasPeerInMemory = true;
     // Rule F1: a directory that waits to join calls itself a learner.
     if (sender?.standing !== 'founder') return;
     // A second process of the same server must not displace the directory whose vote was counted.

@@ -5,6 +5,7 @@ import type { RaftState } from '../state.js';
 import type { Entry, NodeId } from '../types.js';
 import {
   changed,
+  firstConfiguration,
   memberOf,
   names,
   quorumOf,
@@ -28,8 +29,8 @@ interface Leader {
 interface Proposal {
   readonly kind: Entry['kind'];
   readonly command: string;
-  /** The configuration that the entry establishes; null for an `admit` entry. */
-  readonly next: ConfigurationRecord | null;
+  /** The configuration that the entry establishes. */
+  readonly next: ConfigurationRecord;
   /** The server that the entry is made for, which must be alive too. */
   readonly newcomer?: Progress;
   /** Whether the entry completes the operator's request. */
@@ -47,7 +48,7 @@ export class MembershipChanges {
   /** The operator's request that is waiting, and the number of ticks for which it has waited. */
   private request: ChangeRequest | null = null;
   private requestTicks = 0;
-  /** Whether a cluster without a configuration should get one. */
+  /** Whether a cluster without a configuration should get one as soon as all servers have answered. */
   private isUpgradeDue = false;
   /** The read round that confirms these proposals, and its age in ticks. */
   private confirmation: { readonly proposals: string; readonly round: number; ticks: number } | null = null;
@@ -102,8 +103,7 @@ export class MembershipChanges {
       this.request = null;
     } else if (request !== null && this.requestTicks >= REQUEST_TIMEOUTS * state.config.electionMaxTicks) {
       this.request = null;
-      if (mayChange) this.refuse(request, proposals.length === 0 ? 'notUpgraded' : 'noMajority');
-      else this.refuse(request, this.leader.hasQuorum ? 'changeInProgress' : 'noMajority');
+      this.refuse(request, !mayChange && this.leader.hasQuorum ? 'changeInProgress' : 'noMajority');
     }
   }
 
@@ -122,15 +122,16 @@ export class MembershipChanges {
   /** The entries that could be appended now, the most urgent first. */
   private proposals(): Proposal[] {
     if (this.membership.identity === null) return [];
+    if (!this.membership.isConfigured) return this.upgradeProposals();
     const proposals: Proposal[] = [];
     for (const [peer, progress] of this.leader.followers) {
       const proposal =
         progress.isVoter || !progress.isCaughtUp ? undefined : this.proposalFor(peer, progress);
       // A vacant slot is filled before another one is vacated.
-      if (proposal?.next?.change?.kind === 'promote') proposals.unshift(proposal);
+      if (proposal?.next.change?.kind === 'promote') proposals.unshift(proposal);
       else if (proposal !== undefined) proposals.push(proposal);
     }
-    const requested = this.membership.isConfigured ? this.requestedProposal() : this.upgradeProposal();
+    const requested = this.requestedProposal();
     return requested === undefined ? proposals : [requested, ...proposals];
   }
 
@@ -140,10 +141,6 @@ export class MembershipChanges {
    */
   private proposalFor(id: NodeId, newcomer: Progress): Proposal | undefined {
     const { configuration } = this.state;
-    if (!this.membership.isConfigured) {
-      const command = this.membership.admitCommand(id, newcomer);
-      return command === undefined ? undefined : { kind: 'admit', command, next: null, newcomer };
-    }
     const { directory } = newcomer;
     if (directory === null || directory === '' || configuration.retired.includes(directory)) return undefined;
     const isTaken = memberOf(configuration, id)?.directory !== null;
@@ -163,20 +160,23 @@ export class MembershipChanges {
   }
 
   /**
-   * Rule U2. A server that has not answered may run in memory, so all must have, except the one that the operator is
-   * moving or removing.
+   * Rule U2. Every majority of this configuration is also a majority under rule U1, so the two overlap. A server that is
+   * down would get a vacant slot, and could not stand in for another, so the leader waits for it unless a change is due.
    */
-  private upgradeProposal(): Proposal | undefined {
-    if (!this.isUpgradeDue && this.request === null) return undefined;
+  private upgradeProposals(): Proposal[] {
+    const { id, config } = this.state;
     const { followers } = this.leader;
-    const directoryOf = (id: NodeId): string | null => {
-      const progress = followers.get(id);
+    const { cluster = null, directory = null } = this.membership.identity ?? {};
+    const peers = [...followers.values()];
+    const isNeeded = this.request !== null || peers.some(({ isVoter, isCaughtUp }) => !isVoter && isCaughtUp);
+    const isDue = this.isUpgradeDue && peers.every((peer) => peer.directory !== null);
+    if (cluster === null || !(isNeeded || isDue)) return [];
+    const next = firstConfiguration(cluster, config.servers, (server) => {
+      const progress = followers.get(server);
+      if (server === id) return directory;
       return progress?.isVoter === true ? progress.directory : null;
-    };
-    const excused = this.request?.change.kind === 'add' ? undefined : this.request?.change.id;
-    if (this.state.peers.some((peer) => peer !== excused && directoryOf(peer) === null)) return undefined;
-    const next = this.membership.upgraded(directoryOf);
-    return next && { kind: 'configuration', command: JSON.stringify(next), next };
+    });
+    return [{ kind: 'configuration', command: JSON.stringify(next), next }];
   }
 
   private proposalOf(change: Change): Proposal {
@@ -207,9 +207,9 @@ export class MembershipChanges {
   private isConfirmed({ next, newcomer }: Proposal, round: number): boolean {
     if (newcomer !== undefined && newcomer.ackedRound < round) return false;
     let alive = 1;
-    for (const [peer, { isVoter, directory, ackedRound }] of this.leader.followers)
-      if (ackedRound >= round && (next === null ? isVoter : names(next, peer, directory))) alive += 1;
-    return alive >= (next === null ? this.state.majority : quorumOf(next));
+    for (const [peer, { directory, ackedRound }] of this.leader.followers)
+      if (ackedRound >= round && names(next, peer, directory)) alive += 1;
+    return alive >= quorumOf(next);
   }
 
   private isDone(change: RequestedChange): boolean {

@@ -2,7 +2,7 @@
 import type { RaftConfig } from '../config.js';
 import type { Sender } from '../types.js';
 
-/** A cluster that was migrated from LevelDB gets this prefix plus its size, so its id is not unique. */
+/** A cluster whose old directories have no id gets this prefix plus its size, so its id is not unique. */
 export const MIGRATED = '26f7e91-';
 
 /** What identifies a server's cluster apart from its cluster file. */

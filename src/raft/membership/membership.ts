@@ -1,5 +1,4 @@
 import type { Mutable, PeerMismatch } from '../output.js';
-import type { Progress } from '../progress.js';
 import type { RaftState } from '../state.js';
 import {
   isRequest,
@@ -18,13 +17,14 @@ import {
 import { Bootstrap, isBound, newIdentity } from './bootstrap.js';
 import { hasOtherList, haveSameClusterId } from './clusterCheck.js';
 import { memberOf, names, readConfiguration, type ConfigurationRecord } from './configuration.js';
-import { FixedMembership } from './fixedMembership.js';
+import { bindOldDirectory } from './oldDirectories.js';
+import { originOf } from './origin.js';
 import { RejectedPeers } from './rejectedPeers.js';
 import { RollbackDetection } from './rollback.js';
 import { StoredIdentity } from './storedIdentity.js';
 
 /** What the sender knows about the recipient of a message. */
-type PeerMetadata = Pick<Message, 'addressee' | 'retired' | 'acknowledged' | 'met' | 'admitted'>;
+type PeerMetadata = Pick<Message, 'addressee' | 'retired' | 'acknowledged' | 'met'>;
 
 /**
  * Decides which data directories count towards a quorum, and whose messages are rejected. The voters are a
@@ -44,15 +44,18 @@ type PeerMetadata = Pick<Message, 'addressee' | 'retired' | 'acknowledged' | 'me
  *                                                                            changes.ts: `refusalOf`; leader.ts: `sendableTo`
  *     C9  A directory that loses its slot is retired, and disturbs nobody (4.2.3).  here: `isRetired`
  *
- * bootstrap.ts has the rules for the first configuration, and fixedMembership.ts those for a log without one.
+ * bootstrap.ts has the rules for a new cluster. A log has no configuration in memory, and at first in old directories:
+ *
+ *     U1  The listed servers count: in memory, those in memory; otherwise, those with a directory that is no learner.
+ *                                                                            here: `counts`, `isVoter`, `isAddressee`
+ *     U2  The first configuration of old directories names only such as count already.  changes.ts: `upgradeProposals`
  */
 export class Membership {
   readonly stored: StoredIdentity;
   readonly rollback: RollbackDetection;
   readonly rejectedPeers = new RejectedPeers();
   private readonly bootstrap: Bootstrap;
-  private readonly fixed: FixedMembership;
-  /** The cluster with a configuration that this in-memory server follows. */
+  /** The cluster of data directories that this in-memory server follows. */
   private followedCluster: string | null = null;
   /** Committed entries up to this index have been applied here. */
   private committedIndex = -1;
@@ -76,11 +79,10 @@ export class Membership {
     this.stored = new StoredIdentity(known);
     this.rollback = new RollbackDetection(state, this.stored);
     this.bootstrap = new Bootstrap(state);
-    this.fixed = new FixedMembership(state, this.stored);
     this.followCommitted();
     if (known === null) return;
     this.stored.update({ starts: known.starts + 1, run: generateId() });
-    this.fixed.convertRecovered();
+    bindOldDirectory(state, this.stored);
   }
 
   /** The identity of this server's data directory; null for an in-memory server. */
@@ -105,13 +107,14 @@ export class Membership {
     if (this.isBarred) return false;
     return this.isConfigured
       ? names(state.configuration, state.id, identity?.directory ?? null)
-      : this.fixed.isVoter;
+      : identity?.standing !== 'learner';
   }
 
   /** Rule C1, for the server that asked: whether the answer of this sender counts. */
   counts(from: NodeId, sender: Sender | undefined): boolean {
-    if (!this.isConfigured) return this.fixed.counts(from, sender);
-    return names(this.state.configuration, from, sender?.directory ?? null);
+    const directory = sender?.directory ?? '';
+    if (this.isConfigured) return names(this.state.configuration, from, directory);
+    return this.identity === null ? directory === '' : directory !== '' && sender?.standing !== 'learner';
   }
 
   /**
@@ -121,7 +124,7 @@ export class Membership {
   isAddressee({ addressee }: RequestMessage): boolean {
     if (this.isBarred) return false;
     if (addressee !== undefined) return addressee === this.identity?.directory;
-    return this.fixed.isVoter && !this.isWaiting;
+    return this.identity?.standing !== 'learner' && !this.isWaiting;
   }
 
   /** Rule C2: a sender with a configuration need not be a member of this server's, which may be out of date. */
@@ -166,12 +169,12 @@ export class Membership {
     return this.isVoter ? 'voter' : 'learner';
   }
 
-  /** The sender metadata for outgoing messages; undefined if there is neither a peer-list hash nor a directory. */
+  /** The sender metadata for outgoing messages; undefined if there is no peer-list hash, directory or origin. */
   get sender(): Sender | undefined {
     const { identity } = this;
     const { config, configuration } = this.state;
     const { roster, nameHash, level } = config;
-    if (identity === null && roster === '') return undefined;
+    if (identity === null && roster === '' && config.originOf === undefined) return undefined;
     // An incarnation is announced only once it is durable: a server that lost it would appear to be rolled back.
     const { starts = 0, run = '' } = this.stored.durable ?? {};
     const standing = this.isWaiting ? 'learner' : (identity?.standing ?? 'voter');
@@ -184,7 +187,7 @@ export class Membership {
       run,
     };
     if (level !== undefined) sender.level = level;
-    if (identity === null) return sender;
+    if (identity === null) return Object.assign(sender, originOf(this.state));
     sender.configuration = configuration.index;
     if (nameHash !== undefined) sender.nameHash = nameHash;
     if (configuration.isReconfigured === true) sender.isReconfigured = true;
@@ -204,38 +207,18 @@ export class Membership {
     if (identity === null) return {};
     const met = identity.met[server];
     const retired = this.retiredSenders.get(server);
-    const metadata: Mutable<PeerMetadata> = this.isConfigured
-      ? this.addresseeOf(server)
-      : this.fixed.metadataFor(server);
+    const metadata: Mutable<PeerMetadata> = this.addresseeOf(server);
     if (retired !== undefined) metadata.retired = retired;
     if (acknowledged > 0) metadata.acknowledged = acknowledged;
     if (met !== undefined) metadata.met = met;
     return metadata;
   }
 
-  /** Rule F2: the entry with which this new leader bootstraps the cluster, if it has to. */
-  bootstrapEntry(): [kind: Entry['kind'], command: string] | undefined {
-    const { identity, state } = this;
-    if (identity?.standing !== 'founder' || this.clusterOfLog !== null) return undefined;
-    const first = this.bootstrap.configuration(identity.cluster ?? this.generateId(), identity.directory);
-    const isFixed =
-      this.bootstrap.hasPeerInMemory || state.log.lastIndex > 0 || state.config.hasFixedMembers === true;
-    return isFixed
-      ? ['cluster', this.fixed.bootstrapCommand(first)]
-      : ['configuration', JSON.stringify(first)];
-  }
-
-  /** Without a configuration: the command of the `admit` entry that a learner needs now, if any. */
-  admitCommand(server: NodeId, { directory, commitIndex }: Progress): string | undefined {
-    return directory === null ? undefined : this.fixed.admitCommand(server, directory, commitIndex);
-  }
-
-  /** The first configuration of a cluster that had none; undefined until this directory is bound. */
-  upgraded(countingDirectoryOf: (id: NodeId) => string | null): ConfigurationRecord | undefined {
-    const { identity, state } = this;
-    if (identity?.standing !== 'voter' || identity.cluster === null) return undefined;
-    const { cluster, directory } = identity;
-    return this.fixed.upgraded(cluster, (id) => (id === state.id ? directory : countingDirectoryOf(id)));
+  /** Rule F2: the configuration with which this new leader bootstraps the cluster, if it has to. */
+  bootstrapConfiguration(): ConfigurationRecord | undefined {
+    const { identity } = this;
+    if (identity?.standing !== 'founder' || this.isConfigured) return undefined;
+    return this.bootstrap.configuration(this.generateId(), identity.directory);
   }
 
   takeMismatches(): PeerMismatch[] {
@@ -251,9 +234,9 @@ export class Membership {
   validate(message: Message): RefusalReason | null {
     const { sender, from } = message;
     this.checkOwnDirectory(message);
-    const diskless = this.disklessSide(message);
-    if (diskless !== null) {
-      this.reportMismatch(message, diskless);
+    const unequal = this.unequalSide(message);
+    if (unequal !== null) {
+      this.reportMismatch(message, unequal);
       return 'cluster';
     }
     if (message.type === 'refusal') {
@@ -267,20 +250,13 @@ export class Membership {
     const reason = sender === undefined ? null : this.reasonToRefuse(sender);
     if (reason !== null) return reason === 'unbound' ? 'cluster' : this.reportMismatch(message, reason);
     // Only a cluster's own leaders may lead it, and an in-memory server cannot be one of them.
-    if (this.hasConfiguredCluster && isRequest(message) && (sender?.directory ?? '') === '') return 'cluster';
+    if (this.cluster !== null && isRequest(message) && (sender?.directory ?? '') === '') return 'cluster';
     if (this.identity?.standing === 'founder') this.bootstrap.heard(message);
     if (sender === undefined) return null;
     // A divergent history stays flagged until an append proves that the logs agree.
     if (!this.rejectedPeers.isKnown(from, 'history')) this.reconcile(from);
     this.bind(from, sender);
     if (this.isRetired(from, sender)) return 'cluster';
-    this.fixed.learnFrom(message);
-    if (!this.isConfigured && this.fixed.isDisplaced(from, sender)) {
-      if (this.fixed.hasCommittedPromotionOf(from))
-        this.report({ peer: from, reason: 'replaced' }, sender.directory);
-      // The sender of a request may know of a later entry than this server does.
-      return isRequest(message) ? null : 'cluster';
-    }
     // The refusal carries the newest incarnation that this server knows, so the peer can detect its rollback.
     return this.rollback.meets(message, sender) ? null : 'cluster';
   }
@@ -318,13 +294,10 @@ export class Membership {
     // An append with entries omits the metadata from which a rollback is detected.
     if (hasQuorum && (request.type !== 'appendEntries' || request.entries.length === 0))
       this.rollback.isRecognised = true;
-    if (request.type !== 'appendEntries') return;
-    // Followers do not talk to each other, so only the leader can report that a peer has its directory again.
-    for (const peer of this.rollback.learnFrom(request))
-      if (this.rejectedPeers.isKnown(peer, 'peerDiskless')) this.reconcile(peer);
+    if (request.type === 'appendEntries') this.rollback.learnFrom(request);
   }
 
-  /** Applies the membership entries that were committed since the last call. */
+  /** Applies the configurations that were committed since the last call. */
   followCommitted(): void {
     const { state, committedIndex } = this;
     const { log, commitIndex, snapshot } = state;
@@ -335,7 +308,6 @@ export class Membership {
     for (const entry of log.membershipEntries) {
       if (entry.index <= committedIndex || entry.index > commitIndex) continue;
       if (entry.kind === 'configuration') this.configurationCommitted(entry);
-      else this.fixed.committed(entry);
     }
   }
 
@@ -355,14 +327,7 @@ export class Membership {
 
   /** The cluster id in the log, committed or not; null if there is none. */
   private get clusterOfLog(): string | null {
-    return this.isConfigured ? this.state.configuration.cluster : this.fixed.cluster;
-  }
-
-  /** Whether this server belongs to a cluster with a configuration, which its own log need not hold yet. */
-  private get hasConfiguredCluster(): boolean {
-    const { identity } = this;
-    if (identity === null) return this.cluster !== null;
-    return identity.cluster !== null && (this.isConfigured || identity.isConfigured === true);
+    return this.isConfigured ? this.state.configuration.cluster : null;
   }
 
   /** Acts on what the sender says about this directory: that it is retired, or was rolled back. */
@@ -371,7 +336,7 @@ export class Membership {
     if (identity === null) return;
     const { addressee, retired } = message;
     const isNamed =
-      addressee === undefined ? this.fixed.isAddressee(identity, message) : addressee === identity.directory;
+      addressee === undefined ? identity.standing !== 'learner' : addressee === identity.directory;
     if (retired === identity.directory) this.retire();
     else if (this.rollback.isRolledBack(identity, message, isNamed))
       this.stored.update({ directory: this.generateId(), standing: 'learner' });
@@ -400,8 +365,7 @@ export class Membership {
     if (this.hasOtherList(sender) && !haveSameClusterId(localClaim, sender)) return 'roster';
     if (this.cluster === null || sender.directory === '') return null;
     // Rule F5: late answers of a directory that was not bound yet are ignored.
-    if (!isBound(sender))
-      return this.hasConfiguredCluster || sender.cluster !== this.cluster ? 'unbound' : null;
+    if (!isBound(sender)) return 'unbound';
     return sender.cluster === this.cluster ? null : 'cluster';
   }
 
@@ -411,29 +375,24 @@ export class Membership {
   }
 
   /**
-   * Which end of a message, if any, is rejected because it runs in memory. In a cluster with a configuration such a
-   * server never counts, so it may follow the log, unless it has committed entries of its own.
+   * Which end of a message, if any, is rejected because only that end runs in memory. Such a server may follow the log
+   * of a cluster that exists already, unless it has committed entries of its own.
    */
-  private disklessSide(message: Message): MismatchReason | null {
-    const { sender } = message;
-    if (this.hasOtherList(sender) || this.hasConfiguredCluster) return null;
-    if (sender === undefined || (sender.configuration ?? 0) === 0) return this.fixed.disklessSide(message);
-    return this.identity === null && this.state.commitIndex > 0 ? 'selfDiskless' : null;
+  private unequalSide({ sender }: Message): MismatchReason | null {
+    if (this.cluster !== null || this.hasOtherList(sender)) return null;
+    const isInMemory = sender === undefined || sender.directory === '';
+    if (this.identity !== null) return isInMemory ? 'peerDiskless' : null;
+    return isInMemory || (isBound(sender) && this.state.commitIndex === 0) ? null : 'selfDiskless';
   }
 
   /** Rule F3: an unbound directory joins the cluster of the first bound sender that it accepts. */
   private bind(peer: NodeId, sender: Sender): void {
     const { cluster } = sender;
     if (this.cluster !== null || cluster === null || !isBound(sender)) return;
-    const isConfigured = (sender.configuration ?? 0) > 0;
     if (this.identity !== null) {
       this.dropForeignLog(cluster);
-      this.stored.update({
-        cluster,
-        standing: this.fixed.standingIn(cluster),
-        ...(isConfigured && { isConfigured }),
-      });
-    } else if (isConfigured && this.state.commitIndex === 0) {
+      this.stored.update({ cluster, standing: 'learner', isConfigured: true });
+    } else if (this.state.commitIndex === 0) {
       if (this.state.log.lastIndex > 0) this.state.truncateFrom(1);
       this.followedCluster = cluster;
       this.report({ peer, reason: 'neverVotes' }, cluster);

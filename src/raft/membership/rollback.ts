@@ -64,17 +64,14 @@ export class RollbackDetection {
     return true;
   }
 
-  /**
-   * Adopts the leader's knowledge of all directories, which this server needs if it becomes the next leader.
-   * @returns the peers that have started since this server last heard of them
-   */
-  learnFrom({ acknowledgements, lives, sender }: AppendEntries): NodeId[] {
+  /** Adopts the leader's knowledge of all directories, which this server needs if it becomes the next leader. */
+  learnFrom({ acknowledgements, lives, sender }: AppendEntries): void {
     const { peers, configuration } = this.state;
     if (acknowledgements !== undefined && (sender?.configuration ?? 0) === configuration.index)
       for (const peer of peers)
         this.acknowledgements.set(peer, Math.max(this.acknowledgedBy(peer), acknowledgements[peer] ?? 0));
     const { identity } = this.stored;
-    if (identity === null || lives === undefined) return [];
+    if (identity === null || lives === undefined) return;
     const newer = peers.flatMap((peer): [NodeId, Incarnation][] => {
       const incarnation = lives[peer];
       const known = identity.met[peer];
@@ -83,6 +80,5 @@ export class RollbackDetection {
       return isNewer ? [[peer, incarnation]] : [];
     });
     if (newer.length > 0) this.stored.update({ met: { ...identity.met, ...Object.fromEntries(newer) } });
-    return newer.map(([peer]) => peer);
   }
 }

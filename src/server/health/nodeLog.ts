@@ -63,6 +63,13 @@ export class NodeLog implements NodeListener {
     else this.log.debug({ state }, 'lifecycle changed');
   }
 
+  startedOver(lastApplied: number): void {
+    this.log.warn(
+      { lastApplied },
+      'a majority of the servers has restarted without --data-dir, and has begun a new log; this server has dropped its files and keys too',
+    );
+  }
+
   peerUnreachable(peer: NodeId, reason: string): void {
     const isOutage = this.seen.has(peer) && !reason.startsWith('isCrashed');
     if (isOutage) this.missed.add(peer);

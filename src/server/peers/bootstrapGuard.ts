@@ -3,10 +3,11 @@ import type { NodeId, RequestMessage } from '../../raft/types.js';
 import type { ClusterReport } from '../../protocol/clusterReport.js';
 import type { Members } from './members.js';
 
-/** The pause between two rounds of questions. */
-const ROUND_MS = 500;
-/** A member of the existing cluster is usually reached by its leader within this many rounds, and logs nothing. */
-const QUIET_ROUNDS = 10;
+/** The pause between two rounds of questions grows by this step, so that servers that start together hardly wait. */
+const PAUSE_STEP_MS = 50;
+const PAUSE_MS_MAX = 500;
+/** The other servers have usually started, or a leader has reached this one, within this many rounds (5 s). */
+const QUIET_ROUNDS = 14;
 
 interface GuardParts {
   readonly members: Pick<Members, 'self' | 'peers'>;
@@ -16,19 +17,19 @@ interface GuardParts {
 }
 
 /**
- * Keeps an empty data directory from bootstrapping a cluster while a server of its cluster file belongs to one already.
- * The core cannot see that: a cluster ignores servers that are not its members, and two empty servers elect a leader
- * without waiting for the third.
+ * Lets an empty data directory bootstrap a cluster only while all servers of its cluster file answer and are empty too,
+ * because a silent one may hold the data. The core cannot see that: a cluster ignores servers that are not its members,
+ * and two empty servers elect a leader without waiting for the third.
  *
- * The guard only drops vote requests, which Raft tolerates at any time. It remembers a server that has stopped
- * answering, because an operator who grows a cluster may restart that server with the longer file.
+ * The guard only drops vote requests, which Raft tolerates at any time.
  */
 export class BootstrapGuard {
-  /** The listed servers that belong to a cluster. */
+  /** The listed servers that belonged to a cluster when they last answered. */
   private readonly found = new Map<NodeId, ClusterReport>();
   private isUnbound = (): boolean => false;
-  private hasAskedAll = false;
-  private blockedRounds = 0;
+  /** What the last round has found against a bootstrap. */
+  private obstacle: string | undefined = 'the other servers have not answered yet';
+  private rounds = 0;
   private hasWarned = false;
   private timer: NodeJS.Timeout | undefined;
 
@@ -37,7 +38,12 @@ export class BootstrapGuard {
   /** Why this server does not bootstrap, and what to do; undefined if nothing prevents it. */
   get reason(): string | undefined {
     const [first] = this.found;
-    if (first === undefined || !this.isUnbound()) return undefined;
+    if (!this.isUnbound()) return undefined;
+    if (first === undefined)
+      return (
+        this.obstacle &&
+        `a new cluster forms only when all of its servers run on empty data directories, but ${this.obstacle}`
+      );
     return (
       `server ${first[0]} of the cluster file belongs to the cluster ${first[1].cluster}, so this server, whose ` +
       'directory is empty, does not bootstrap another: if it is new to that cluster, add it with surfstore member add; ' +
@@ -51,16 +57,20 @@ export class BootstrapGuard {
     return this.askAll();
   }
 
-  /** For `surfstore init`, which is stricter than the guard: a server that does not answer may hold the data. */
+  /** Asks the listed servers once. Undefined if all of them answer, and have empty directories. */
   async whyNotAllNew(): Promise<string | undefined> {
     const { members, ask } = this.parts;
     const reasons = members.peers.map(async (peer) => {
       const report = await ask(peer);
+      if (report?.cluster === '') this.found.delete(peer);
+      else if (report !== undefined) this.found.set(peer, report);
       if (report?.id !== peer)
-        return `server ${peer} does not answer server ${members.self}; check its address, token and certificate`;
-      return report.isNew ? undefined : `server ${peer} has no empty data directory`;
+        return `server ${peer} does not answer server ${members.self}: start it, or check its address, token and certificate`;
+      if (!report.hasDirectory) return `server ${peer} runs without --data-dir: restart it with that flag`;
+      return report.isNew ? [] : `server ${peer} has no empty data directory`;
     });
-    return (await Promise.all(reasons)).find((reason) => reason !== undefined);
+    const found = (await Promise.all(reasons)).flat();
+    return found.length === 0 ? undefined : found.join('; ');
   }
 
   close(): void {
@@ -72,7 +82,11 @@ export class BootstrapGuard {
   sending(transport: Transport): Transport {
     return {
       send: (request, done, late) => {
-        if (!this.blocks(request) || this.mayBeMemberOf(this.found.get(request.to)))
+        if (
+          !this.isBootstrapVote(request) ||
+          this.reason === undefined ||
+          this.mayBeMemberOf(this.found.get(request.to))
+        )
           return transport.send(request, done, late);
         const failing = setImmediate(done, { failure: 'this server does not bootstrap a cluster now' });
         return () => clearImmediate(failing);
@@ -82,14 +96,15 @@ export class BootstrapGuard {
     };
   }
 
+  /** A candidate has asked all servers itself, so a voter objects only if it knows of a cluster. */
   receiving(receive: Receive): Receive {
-    return (request, reply) => (this.blocks(request) ? reply(null) : receive(request, reply));
+    return (request, reply) =>
+      this.found.size > 0 && this.isBootstrapVote(request) ? reply(null) : receive(request, reply);
   }
 
   /** A candidate that has a cluster id in its log bootstraps nothing, and may need this server's vote. */
-  private blocks({ type, sender }: RequestMessage): boolean {
-    if ((type !== 'preVote' && type !== 'requestVote') || sender?.cluster !== null) return false;
-    return (!this.hasAskedAll || this.found.size > 0) && this.isUnbound();
+  private isBootstrapVote({ type, sender }: RequestMessage): boolean {
+    return (type === 'preVote' || type === 'requestVote') && sender?.cluster === null && this.isUnbound();
   }
 
   private mayBeMemberOf(report: ClusterReport | undefined): boolean {
@@ -97,22 +112,16 @@ export class BootstrapGuard {
   }
 
   private async askAll(): Promise<void> {
-    const { members, ask, warn } = this.parts;
     if (!this.isUnbound()) return;
-    await Promise.all(
-      members.peers.map(async (peer) => {
-        const report = await ask(peer);
-        if (report?.cluster === '') this.found.delete(peer);
-        else if (report !== undefined) this.found.set(peer, report);
-      }),
-    );
-    this.hasAskedAll = true;
-    this.timer = setTimeout(() => void this.askAll(), ROUND_MS).unref();
+    this.obstacle = await this.whyNotAllNew();
+    this.rounds += 1;
+    const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_STEP_MS * this.rounds);
+    this.timer = setTimeout(() => void this.askAll(), pauseMs).unref();
     const { reason } = this;
     if (reason === undefined || this.hasWarned) return;
-    this.blockedRounds += 1;
-    const isExpected = [...this.found.values()].some((report) => this.mayBeMemberOf(report));
-    this.hasWarned = !isExpected || this.blockedRounds > QUIET_ROUNDS;
-    if (this.hasWarned) warn(reason);
+    const isExpected =
+      this.found.size === 0 || [...this.found.values()].some((report) => this.mayBeMemberOf(report));
+    this.hasWarned = !isExpected || this.rounds > QUIET_ROUNDS;
+    if (this.hasWarned) this.parts.warn(reason);
   }
 }

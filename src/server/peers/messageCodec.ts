@@ -1,6 +1,5 @@
 import type { Mutable } from '../../raft/output.js';
 import type {
-  Promotion,
   AppendEntries,
   AppendEntriesResponse,
   ConflictHint,
@@ -155,7 +154,6 @@ interface Address {
   readonly met?: Incarnation;
   readonly addressee?: string;
   readonly retired?: string;
-  readonly admitted?: Promotion & { readonly isCommitted: boolean };
   readonly report?: PeerReport;
 }
 
@@ -173,7 +171,7 @@ function address(fields: Fields): Address {
   if (fields['met'] !== undefined) read.met = incarnationOf(fieldsOf(fields['met'], 'met'));
   if (fields['addressee'] !== undefined) read.addressee = idOf(fields, 'addressee');
   if (fields['retired'] !== undefined) read.retired = idOf(fields, 'retired');
-  return Object.assign(read, admitted(fields), report(fields));
+  return Object.assign(read, report(fields));
 }
 
 function idOf(fields: Fields, name: string): string {
@@ -244,6 +242,8 @@ function senderOf(value: unknown): Sender {
   const { directory, starts, run } = incarnationOf(fields);
   const sender: Mutable<Sender> = { roster, cluster, standing: known, directory, starts, run };
   if (fields['level'] !== undefined) sender.level = count(fields, 'level');
+  if (fields['origin'] !== undefined) sender.origin = count(fields, 'origin');
+  if (isSet(fields, 'isOriginOpen')) sender.isOriginOpen = true;
   if (fields['configuration'] === undefined) return sender;
   sender.configuration = count(fields, 'configuration');
   if (fields['nameHash'] !== undefined) sender.nameHash = idOf(fields, 'nameHash');
@@ -255,18 +255,6 @@ function incarnationOf(fields: Fields): Incarnation {
   const { directory, run } = fields;
   if (!isId(directory) || !isId(run)) throw new MessageError('an incarnation has no directory id or run id');
   return { directory, starts: count(fields, 'starts'), run };
-}
-
-function admitted(fields: Fields): Pick<Address, 'admitted'> {
-  if (fields['admitted'] === undefined) return {};
-  const named = fieldsOf(fields['admitted'], 'admitted');
-  return { admitted: { ...promotionOf(named), isCommitted: flag(named, 'isCommitted') } };
-}
-
-function promotionOf(fields: Fields): Promotion {
-  const { directory } = fields;
-  if (!isId(directory)) throw new MessageError('a promotion has no directory id');
-  return { directory, index: count(fields, 'index') };
 }
 
 /** The length of ids is limited, so that a message cannot make a server store large ones. */
@@ -308,11 +296,6 @@ function acknowledgements(fields: Fields): { readonly acknowledgements?: readonl
 
 function lives(fields: Fields): { readonly lives?: Readonly<Record<number, Incarnation>> } {
   return fields['lives'] === undefined ? {} : { lives: byServer(fields['lives'], 'lives', incarnationOf) };
-}
-
-function admissions(fields: Fields): Pick<InstallSnapshot, 'admissions'> {
-  if (fields['admissions'] === undefined) return {};
-  return { admissions: byServer(fields['admissions'], 'admissions', promotionOf) };
 }
 
 function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T): Readonly<Record<number, T>> {
@@ -397,7 +380,6 @@ function installSnapshot(fields: Fields): InstallSnapshot {
     chunkCount,
     data,
     ...snapshotConfiguration(fields, last),
-    ...admissions(fields),
     hasQuorum: flag(fields, 'hasQuorum'),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),

@@ -18,6 +18,7 @@ import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
 import { BackupRecord } from './backupRecord.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
+import { generateOrigin, readOrigin } from './origin.js';
 import { PeerPause } from './peerPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
 import { LinkTimes } from './linkTimes.js';
@@ -134,6 +135,7 @@ export function buildReplica(
           changed();
         },
         snapshotInstalled: () => memory.guard.dropCaches(),
+        startedOver: () => memory.guard.dropCaches(),
         applied: () => memory.check(),
       },
     ],
@@ -253,6 +255,7 @@ function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: Se
     afterMs: options.levelAfter * 1000,
     silenceMs: SILENT_TIMEOUTS * options.electionMaxMs,
     nowMs: () => performance.now(),
+    firstRevision: raft.hasDirectory ? undefined : generateOrigin,
     fenced: (peer, reason) => log.warn({ peer }, reason),
   });
 }
@@ -315,6 +318,7 @@ function raftConfig(
     roster: rosterOf(cluster, options.clusterName),
     ...(options.clusterName !== undefined && { nameHash: nameHashOf(options.clusterName) }),
     hasDirectory: options.dataDir !== undefined,
+    ...(options.dataDir === undefined && { originOf: (first) => readOrigin(stored.state, first) }),
     joins: options.join,
     heartbeatTicks: ticks(options.heartbeatMs),
     // Leader stickiness ends slightly before the minimum election timeout. The peers last heard from the leader at

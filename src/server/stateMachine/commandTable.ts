@@ -221,7 +221,7 @@ const raiseEpoch: Definition<RaiseEpoch> = {
 interface RaiseLevel {
   readonly type: 'raiseLevel';
   readonly level: number;
-  /** For a restored cluster, from level 2 on: the minimum revision of this entry. */
+  /** For a restored cluster, and a new one in memory: the minimum revision of this entry. */
   readonly atLeast?: number;
   /** For a new cluster, from level 3 on: the budget of each history. */
   readonly historyBytes?: number;

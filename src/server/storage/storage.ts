@@ -105,6 +105,13 @@ export class MemoryStorage implements Storage {
     done(null, { hardState, identity, snapshot, base, entries: [...this.entries] });
   }
 
+  dropLog(): void {
+    this.snapshot = null;
+    this.base = nothingStored.base;
+    this.entries.length = 0;
+    this.staged.clear();
+  }
+
   close(done: () => void): void {
     done();
   }

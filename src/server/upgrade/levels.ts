@@ -2,7 +2,7 @@ import type { Receive, Transport } from '../../driver/transport.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { FILES_FOR_MS, HISTORY_BYTES } from '../../protocol/history.js';
 import { describeFencing, LEVEL, LEVEL_MIN } from '../../protocol/levels.js';
-import type { RaftConfig } from '../../raft/config.js';
+import type { OpenedLog, RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
 import { encodeCommand } from '../stateMachine/entry/encode.js';
@@ -20,6 +20,8 @@ interface LevelOptions {
   /** The longest expected interval between two responses from a healthy peer. */
   readonly silenceMs: number;
   readonly nowMs: () => number;
+  /** The revision at which an empty log begins. @default its first index */
+  readonly firstRevision?: (() => number) | undefined;
   /** Called with the reason when a peer becomes fenced. */
   readonly fenced?: (peer: NodeId, reason: string) => void;
 }
@@ -55,10 +57,12 @@ export class Levels {
    * effect. Only a new durable cluster keeps a history by default: elsewhere, users may rely on an overwritten secret
    * being gone, or may have chosen their own budget.
    */
-  readonly openingCommands = (isNewCluster: boolean): string[] => {
+  readonly openingCommands = ({ isEmpty, isBootstrap }: OpenedLog): string[] => {
     const { lowest: level } = this;
     if (this.options.level.current >= level) return [];
-    if (!isNewCluster) return [encodeCommand({ type: 'raiseLevel', level })];
+    const atLeast = isEmpty ? this.options.firstRevision?.() : undefined;
+    if (!isBootstrap)
+      return [encodeCommand({ type: 'raiseLevel', level, ...(atLeast !== undefined && { atLeast }) })];
     return [
       encodeCommand({ type: 'raiseLevel', level, historyBytes: HISTORY_BYTES }),
       encodeCommand({ type: 'keepHistory', files_for_ms: FILES_FOR_MS }),

@@ -2,7 +2,6 @@ import { expect } from 'chai';
 import type { ClusterState } from '../../../lab/explore/cluster.js';
 import { modelWith, type ClusterModel } from '../../../lab/explore/model.js';
 import { replayTrace } from '../../../lab/explore/trace.js';
-import { FixedMembership } from '../../../src/raft/membership/fixedMembership.js';
 import { Membership } from '../../../src/raft/membership/membership.js';
 import { Progress } from '../../../src/raft/progress.js';
 import { planted, plantedIn, search, statesAlong } from './support.js';
@@ -85,7 +84,7 @@ describe('model checker: lost disks, delayed messages and leadership transfers',
     });
 
     describe('in a core that counts it as a voter', () => {
-      plantedIn(FixedMembership.prototype, { disklessSide: () => null, names: () => true });
+      plantedIn(Membership.prototype, { validate: () => null, counts: () => true });
 
       it('finds a leader that lacks a committed entry', async () => {
         expect((await search({ ...model, legacy: true })).finding).to.include({

@@ -90,7 +90,7 @@ describe('the pictures of the Raft page show what its sentences say', () => {
     const { world, story, isTouring } = await opened(
       '#v1.FcxBCoMwEAXQu_z1L0zSWCe5SpiFUBGpVUgMRcS7F98BXtYXn3R03kXmrOLZUSjGrBrpKWY8UfetHEgn5jcS9q0VEN-hfCpSDj4ydJGh76niqBKoqryD-zViamOtSA9HDGv9jQVpbctyXfYH',
     );
-    expect(world.hash).to.equal('260c09ba3cef9d40');
+    expect(world.hash).to.equal('df60b500601a4a80');
     expect(story?.step).to.include({ heading: 'The write has survived' });
     expect(isTouring).to.equal(true);
   });
@@ -99,7 +99,7 @@ describe('the pictures of the Raft page show what its sentences say', () => {
     const { world, topic } = await opened(
       '#v1.fZBBCoMwEEXvkvUvZDKZxHqAXkLc1JYiVCzVrop3L2oMk013j0fm8UnjCAIC2eqMprHwsC0aqgICLFxmV3jOzIX3mXWHig4przva687uIwR2azovaY3zATGt3Ln0nJkL7zN75anokPK6o73u7H6l1TILSMCiOCiOiqvELl0ef8p87JPqoBh5vQmiOCiOiV167cFbNUZJy8i6HVt8zfXzMLXpxmHo5-k0Pm-n-f4eJgMzj6--M_W_J_106Z-Dqef3574s7Q8',
     );
-    expect(world.hash).to.equal('e17b007ebbea831d');
+    expect(world.hash).to.equal('0ac306009cf9a02c');
     expect(topic).to.deep.equal({ bug: 'commits-old-terms', isFilm: false });
   });
 });

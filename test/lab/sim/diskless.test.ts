@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { FixedMembership } from '../../../src/raft/membership/fixedMembership.js';
+import { Membership } from '../../../src/raft/membership/membership.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { plantedIn } from '../explore/support.js';
@@ -26,10 +26,10 @@ describe('a simulated server that is restarted without its data directory', () =
     });
 
   describe('in a core that counts it as a voter', () => {
-    plantedIn(FixedMembership.prototype, { disklessSide: () => null, names: () => true });
+    plantedIn(Membership.prototype, { validate: () => null, counts: () => true });
 
-    it('elects a leader that lacks a committed entry', async () => {
-      expect((await violationsOf(true)).join()).to.include('leader completeness');
+    it('elects a leader that the directories have not elected', async () => {
+      expect((await violationsOf(true)).join()).to.match(/leader completeness|election safety/);
     });
   });
 });

@@ -14,16 +14,23 @@ describe('the bootstrap guard of the empty server 1', () => {
     warnings = [];
     guard = new BootstrapGuard({
       members: membersOf(1, 3),
-      ask: (peer) => Promise.resolve(peer === 0 ? first : undefined),
+      ask: (peer) =>
+        Promise.resolve(
+          peer === 0
+            ? first
+            : ({ id: 2, cluster: '', members: [], isNew: true, hasDirectory: true } as never),
+        ),
       warn: (reason) => void warnings.push(reason),
     });
   });
   afterEach(() => guard.close());
 
   /** Runs a round in which server 0 answers this, or does not answer. */
-  function round(answer?: Pick<ClusterReport, 'cluster' | 'members'>): Promise<void> {
+  function round(answer?: Partial<ClusterReport>): Promise<void> {
     first = answer && {
       id: 0,
+      hasDirectory: true,
+      isNew: answer.cluster === '',
       isConfigured: true,
       knowsLeader: true,
       isRetired: false,
@@ -51,11 +58,22 @@ describe('the bootstrap guard of the empty server 1', () => {
     return seen;
   }
 
-  it('allows an election once it has asked the others, even if they are down', async () => {
-    const asked = round();
-    expect(passed()).to.deep.equal([]);
+  const empty = { cluster: '', members: [0, 1, 2] };
+
+  it('campaigns only while all others answer and are empty, and says whom it waits for', async () => {
+    const asked = round(empty);
+    expect(passed()).to.deep.equal(['2 to 1']);
     await asked;
-    expect(passed()).to.have.length(3);
+    expect([passed().length, guard.reason]).to.deep.equal([3, undefined]);
+    for (const [answer, reason] of [
+      [undefined, 'server 0 does not answer'],
+      [{ ...empty, isNew: false }, 'server 0 has no empty data directory'],
+      [{ ...empty, isNew: false, hasDirectory: false }, 'server 0 runs without --data-dir'],
+    ] as const) {
+      await round(answer);
+      expect(passed()).to.not.include('1 to 2');
+      expect(guard.reason).to.include(reason);
+    }
   });
 
   it('prevents it beside an existing cluster, also while that is down, until its server is empty too', async () => {

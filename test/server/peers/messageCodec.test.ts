@@ -14,7 +14,6 @@ const id = fc.nat(9);
 const address = { from: id, to: id, term: count };
 const directory = fc.string({ maxLength: 64 });
 const life = fc.record({ directory, starts: count, run: directory });
-const admission = fc.record({ directory, index: count });
 
 /** Whatever a message may say of its sender and its addressee. */
 const about = fc.record(
@@ -31,7 +30,6 @@ const about = fc.record(
     met: life,
     addressee: directory,
     retired: directory,
-    admitted: fc.record({ directory, index: count, isCommitted: fc.boolean() }),
   },
   { requiredKeys: [] },
 );
@@ -192,13 +190,11 @@ describe('message codec', () => {
     );
   });
 
-  it('so do the incarnations and the promotions that a leader sends', () => {
+  it('so do the incarnations that a leader sends', () => {
     fc.assert(
-      fc.property(ofServers(life), ofServers(admission), (lives, admissions) => {
+      fc.property(ofServers(life), (lives) => {
         const append = { ...anAppend, lives };
-        const chunk = { ...aChunk, admissions };
         expect(decodeRequest(encodeMessage(append))).to.deep.equal(append);
-        expect(decodeRequest(encodeMessage(chunk))).to.deep.equal(chunk);
       }),
     );
   });
@@ -318,13 +314,8 @@ describe('message codec', () => {
   });
 
   const wrongFacts: Record<string, object> = {
-    'an admission without an index': { admitted: { directory: 'd', isCommitted: true } },
-    'an admission without a directory': { admitted: { index: 1, isCommitted: true } },
-    'an admission of which nobody knows whether it is committed': { admitted: { directory: 'd', index: 1 } },
-    'an admission that is a text': { admitted: 'd' },
-    'a directory whose id is long': { admitted: { directory: 'd'.repeat(65), index: 1, isCommitted: true } },
-    'admissions of something else than servers': { admissions: { x: { directory: 'd', index: 1 } } },
-    'an admission of a server that is null': { admissions: { 1: null } },
+    'a directory whose id is long': { met: { directory: 'd'.repeat(65), starts: 1, run: 'r' } },
+    'an incarnation that is a text': { met: 'd' },
   };
   for (const [what, fields] of Object.entries(wrongFacts)) {
     it(`t54 refuses a chunk with ${what}`, () => {
