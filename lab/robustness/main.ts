@@ -155,7 +155,7 @@ function* commands(): Generator<string[]> {
 
 function listOf(flag: string, description: string, names: readonly string[]): Option {
   return new Option(`${flag} <list>`, `${description}: ${names.join(', ')}`).argParser((text) => {
-    const list = text.split(',');
+    const list = text === '' ? [] : text.split(',');
     if (list.every((name) => names.includes(name))) return list;
     throw new InvalidArgumentError(`Choose from ${names.join(', ')}, separated by commas.`);
   });

@@ -42,6 +42,14 @@ export const scenarios = {
     about: 'disks are wiped or rolled back while the servers with the latest writes are away',
     run: { workloads: ['files', 'appends'], faults: ['stale-majority'], rounds: 2 },
   },
+  'restarted-majority': {
+    about: 'servers in memory give one answer after their majority has begun anew',
+    run: { workloads: [], faults: ['restarted-majority'], inMemory: true, rounds: 2 },
+  },
+  'missing-directory': {
+    about: 'a new cluster in which one server lacks its directory loses no acknowledged write',
+    run: { workloads: [], faults: ['missing-directory'], servers: 3 },
+  },
   moves: {
     about: 'each server moves to another address',
     run: { workloads: ['files', 'blocks'], faults: ['move'], rounds: 3 },

@@ -4,7 +4,7 @@ import { collection } from './collection.js';
 import { crash } from './crash.js';
 import { enableTls } from './enableTls.js';
 import type { Fault } from './fault.js';
-import { mixedReleases } from './mixedReleases.js';
+import { missingDirectory, restartedMajority } from './forgetfulServers.js';
 import { fullDisk } from './fullDisk.js';
 import { followerRestart, leaderRestart } from './gracefulRestart.js';
 import { handshakes } from './handshakes.js';
@@ -13,6 +13,7 @@ import { kill } from './kill.js';
 import { largeValues } from './largeValues.js';
 import { leaderCrash, leaderKill, leaderPause } from './leaderLoss.js';
 import { lostDisk } from './lostDisk.js';
+import { mixedReleases } from './mixedReleases.js';
 import { move } from './move.js';
 import { noise, noiseWithRefusals } from './noise.js';
 import { partialPartition } from './partialPartition.js';
@@ -40,6 +41,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   'clock-jump': clockJump,
   'lost-disk': lostDisk,
   'stale-majority': staleMajority,
+  'restarted-majority': restartedMajority,
+  'missing-directory': missingDirectory,
   collection,
   transfer,
   add,

@@ -54,12 +54,12 @@ describe('the robustness harness', function () {
     }
   });
 
-  it('pairs every workload at random with every fault but mixed-releases and the timed ones', () => {
+  it('pairs every workload at random with every fault that does not choose its own', () => {
     const pairs = Array.from({ length: 500 }, (_none, seed) => randomPlan(seed)).flatMap((plan) =>
       plan.workloads?.flatMap((workload) => plan.faults?.map((fault) => `${workload} ${fault}`)),
     );
-    const untimed = Object.values(faults).filter(({ isTimed }) => isTimed !== true);
-    expect(new Set(pairs).size).to.equal(Object.keys(workloads).length * (untimed.length - 1));
+    const free = Object.values(faults).filter(({ planNeeds }) => planNeeds?.workloads === undefined);
+    expect(new Set(pairs).size).to.equal(Object.keys(workloads).length * free.length);
   });
 
   it('finds a server that loses its data at a restart, and prints the command that repeats the run', async () => {
