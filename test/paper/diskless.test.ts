@@ -50,6 +50,14 @@ describe('a server without a data directory', () => {
     expect(cluster.at('0').status.commitIndex).to.equal(commitIndex);
   });
 
+  it('is no longer reported by a new directory once that has joined a cluster', () => {
+    const server = new Server(0);
+    server.receive(from(append({ id: 0, term: 1 }, 1), inMemory));
+    expect([...server.core.status.mismatches]).to.deep.equal([[1, 'peerDiskless']]);
+    server.receive(from(append({ id: 0, term: 1 }, 2), {}));
+    expect([...server.core.status.mismatches]).to.deep.equal([]);
+  });
+
   it('forms a cluster with others in memory, and both sides report the server with a directory', () => {
     const cluster = new MembershipCluster(3, { hasDirectory: false });
     cluster.start('2b', { hasDirectory: true });

@@ -316,7 +316,7 @@ export class Membership {
     const { identity } = this;
     this.retired = retired;
     // Rule F3.
-    if (identity?.cluster === null) this.stored.update({ cluster, standing: 'learner', isConfigured: true });
+    if (identity?.cluster === null) this.bindTo(cluster);
     if (identity !== null && retired.includes(identity.directory)) this.retire();
   }
 
@@ -391,12 +391,19 @@ export class Membership {
     if (this.cluster !== null || cluster === null || !isBound(sender)) return;
     if (this.identity !== null) {
       this.dropForeignLog(cluster);
-      this.stored.update({ cluster, standing: 'learner', isConfigured: true });
+      this.bindTo(cluster);
     } else if (this.state.commitIndex === 0) {
       if (this.state.log.lastIndex > 0) this.state.truncateFrom(1);
       this.followedCluster = cluster;
       this.report({ peer, reason: 'neverVotes' }, cluster);
     }
+  }
+
+  private bindTo(cluster: string): void {
+    this.stored.update({ cluster, standing: 'learner', isConfigured: true });
+    // Peers in memory may follow from now on. Followers do not talk to each other, so no message would end the mismatch.
+    for (const peer of this.state.peers)
+      if (this.rejectedPeers.isKnown(peer, 'peerDiskless')) this.reconcile(peer);
   }
 
   /** Rule F4: drops the entry that bootstraps another cluster, and all after it. Term and vote are kept. */
