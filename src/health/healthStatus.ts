@@ -152,12 +152,23 @@ function noLeader(cluster: ClusterSummary, leaderlessMs: number | null): Summary
   const { up, inTouch, all } = cluster;
   const since = leaderlessMs === null ? '' : ` for ${(leaderlessMs / 1000).toFixed(1)} s`;
   const headline = `no leader${since}: ${inTouch.length} of ${all.length} answer, ${waitingText(callsOf(up))}`;
-  if (inTouch.filter((sample) => mayVote(cluster, sample)).length < cluster.majority)
+  const voting = inTouch.filter((sample) => mayVote(cluster, sample));
+  if (voting.length < cluster.majority)
     return { level: 'down', headline, next: afterLoss(cluster) ?? sentence(repairs(cluster)) };
+  if (voting.filter(({ whyNoBootstrap }) => whyNoBootstrap === undefined).length < cluster.majority)
+    return { level: 'down', headline, next: beforeBootstrap(cluster) };
   const wait = 'wait: a majority answers, and an election takes about a second';
   const stuck = 'look at the logs of the servers: a majority answers, so an election should be over';
   const isStuck = (leaderlessMs ?? 0) > ELECTION_MS || up.some((sample) => failsToCall(cluster, sample));
   return { level: 'down', headline, next: isStuck ? (sentence(repairs(cluster)) ?? stuck) : wait };
+}
+
+/** The advice for when empty directories refuse to bootstrap, so that no election will come by itself. */
+function beforeBootstrap(cluster: ClusterSummary): string {
+  const inMemory = cluster.up.filter((one) => one.disk === null && !isDiskless(cluster, one));
+  const steps = repairs(cluster);
+  if (inMemory.length > 0) steps.push(`restart ${serverNames(inMemory.map(({ id }) => id))} with --data-dir`);
+  return sentence(steps) ?? 'do what the notes say: until then, the empty directories form no cluster';
 }
 
 /** The advice for when so many data directories are new that the others cannot form a majority; otherwise undefined. */

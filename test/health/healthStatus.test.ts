@@ -107,6 +107,14 @@ describe('the health status', () => {
     expect(verdict(whole, 12_000).next).to.match(/^look at the logs/);
   });
 
+  it('does not wait for an election that empty directories refuse to hold', () => {
+    const disk = { directory: '/data', freeBytes: 2 ** 40, totalBytes: 2 ** 41 };
+    const empty = [0, 1].map((id) => viewOf(id, { disk, leader: null, whyNoBootstrap: 'a reason' }));
+    expect(verdict([...empty, gone(2)]).next).to.equal(`start server 2${OR_LOG}`);
+    expect(verdict([...empty, viewOf(2, { disk: null })]).next).to.equal('restart server 2 with --data-dir');
+    expect(verdict([...empty, viewOf(2, { disk })]).next).to.match(/^do what the notes say/);
+  });
+
   it('does not wait for an election that new directories cannot decide', () => {
     const learner = viewOf(1, { isLearner: true });
     const joining = viewOf(2, { isJoining: true });
