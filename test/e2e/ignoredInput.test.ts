@@ -39,6 +39,7 @@ describe('a request that the server cannot carry out as it was sent', function (
       path: '/messages',
       body: '{"type":"put","payload":{"key":"k","value":1,"ifRevision":0}}',
     },
+    { option: 'ttlMs', path: '/messages?ttlMs=1000', body: '{"type":"put","payload":{"key":"k","value":1}}' },
     {
       option: 'lease',
       path: '/messages',

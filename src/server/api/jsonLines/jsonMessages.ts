@@ -99,7 +99,7 @@ export class JsonMessages implements Route {
       return;
     }
     readJson(call, this.parts.bodyBytesMax, (text) => {
-      const read = messageOf(text, () => requestIdOf(call));
+      const read = postedMessageOf(text, call);
       void this.reply(read, call, 'messages').then(({ status, reply, refusal }) => {
         if (refusal !== undefined) refuse(call, refusal);
         else if (!call.isGone) sendJsonPieces(call, status, this.lineOf(reply, call));
@@ -227,6 +227,13 @@ function* attempt(read: Sliced<Message>): Sliced<{ readonly message?: Message; r
 function outcomeOf(reply: JsonReply): string {
   if (reply.code === 'fail') return reply.payload.error;
   return reply.code === 'success' ? 'ok' : reply.code;
+}
+
+/** @throws InputError */
+function* postedMessageOf(text: string, call: HttpCall): Sliced<Message> {
+  const query = (call.request.url ?? '').slice(call.path.length);
+  if (query !== '') refuseForeignOptions(Object.fromEntries(new URLSearchParams(query)));
+  return yield* messageOf(text, () => requestIdOf(call));
 }
 
 /**
