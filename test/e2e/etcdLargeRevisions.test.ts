@@ -21,12 +21,14 @@ describe('the revisions of the etcd API', function () {
 
   it('can be read and watched from 1 on in a new store, until it is compacted', async () => {
     const revision = await put(client, 'k', 'one');
-    for (const early of [1, 2, revision - 3, revision - 2, revision - 1]) {
+    for (const early of [1, 2, revision - 2, revision - 1]) {
       const stream = await watch(client, { key: 'k', start_revision: early });
       await stream.responses.next();
       expect(eventRevisionsOf(stream)).to.deep.equal([revision]);
       expect(await countOf(client, { key: 'k', revision: early })).to.equal(0);
     }
+    const ofLostCluster = { key: 'k', revision: revision - 1_000 };
+    expect(await client.call('KV/Range', ofLostCluster)).to.deep.equal({ failed: COMPACTED });
     const read = { request_range: { key: 'k', revision: 1 } };
     expect(await client.call('KV/Txn', { success: [read] })).to.include({ succeeded: true });
     const write = { request_put: { key: 'k' } };

@@ -361,8 +361,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: '      this.dropForeignLog(cluster);\n      this.stored.update',
-        replace: '      this.stored.update',
+        find: '      this.dropForeignLog(cluster);\n      this.bindTo',
+        replace: '      this.bindTo',
       },
     ],
   },

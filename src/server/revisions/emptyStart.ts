@@ -24,6 +24,8 @@ export function precedesHistory({ keys: { history } }: ServiceState, revision: n
 export function* equivalentRevision(state: ServiceState, revision: number, range = ALL_KEYS): Sliced<number> {
   if (!precedesHistory(state, revision)) return revision;
   const { compactionRevision } = state.keys.history.etcdStart;
+  // An empty store of etcd is at revision 1, and is watched from 2 on. Other such revisions are those of a lost cluster.
+  if (revision > 2 && revision < state.revisions.restoredAt) return revision;
   // No client has seen a key at revision 1.
   if (revision > 1 && state.changes.keys.mayHaveRemovedBy(compactionRevision)) return revision;
   const { count } = yield* new KeyView(state, compactionRevision).read({
