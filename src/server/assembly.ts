@@ -181,9 +181,11 @@ function openPrefixMarks({ options, log }: ServerSetup, { node }: Replica): Pref
   if (options.blocks === undefined) return undefined;
   const ownId = (): string | undefined => {
     const { cluster, leader, commitIndex, configuration } = node.status.core;
-    if (options.dataDir === undefined) return leader === null ? undefined : configuration.cluster;
+    // Clusters in memory share one mark, because each restart would otherwise leave another behind.
+    if (options.dataDir === undefined)
+      return leader === null ? undefined : configuration.cluster || 'in-memory';
     // The id of a bootstrap that is not committed may still be replaced.
-    return commitIndex === 0 ? undefined : (cluster ?? '');
+    return commitIndex === 0 ? undefined : (cluster ?? undefined);
   };
   return new PrefixMarks(blockLocationOf(options.blocks, process.env), ownId, log, options.dataDir);
 }

@@ -20,10 +20,10 @@ describe('the prefix of an object store', function () {
   const run = ({ configFile }: Cluster, script: string) =>
     runScript(script, { env: { SURFSTORE_CLUSTER: configFile } });
 
-  async function start(): Promise<Cluster> {
+  async function start(durable = true): Promise<Cluster> {
     const before = marks().length;
     const cluster = await Cluster.start(1, {
-      durable: true,
+      durable,
       flags: ['--blocks', `s3://bucket/p?endpoint=${s3.endpoint}`],
       env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
       startMs: LONG_TIMEOUT_MS,
@@ -57,6 +57,13 @@ describe('the prefix of an object store', function () {
     await first.kill(0);
     s3.objects.delete(mark);
     expect(await run(second, 'surfstore blocks gc')).to.include({ status: 0, stderr: '' });
+  });
+
+  it('is not collected beside a cluster in memory, which can collect it while it is alone', async () => {
+    const inMemory = await start(false);
+    expect(await run(inMemory, 'surfstore blocks gc')).to.include({ status: 0, stderr: '' });
+    const refused = await run(await start(), 'surfstore blocks gc --grace 0s');
+    expect(refused.stderr).to.include(WARNING).and.include('clusters/in-memory');
   });
 
   it('is collected although a full bucket refuses the mark', async () => {

@@ -37,7 +37,7 @@ export class PrefixMarks {
   private dueAtMs = 0;
   private quietUntilMs = 0;
 
-  /** @param ownId undefined until it is known, and empty for a cluster in memory, which only reads the marks */
+  /** @param ownId undefined until it is known */
   constructor(
     location: S3Location,
     private readonly ownId: () => string | undefined,
@@ -87,10 +87,9 @@ export class PrefixMarks {
   private async exchange(id: string): Promise<void> {
     this.dueAtMs = performance.now() + RENEWAL_MS;
     // A full bucket refuses the mark, and that is when an operator collects garbage.
-    if (id !== '')
-      await this.objects
-        .put(MARKS_FOLDER + id, new Uint8Array())
-        .catch((error: unknown) => this.noteFailure(error));
+    await this.objects
+      .put(MARKS_FOLDER + id, new Uint8Array())
+      .catch((error: unknown) => this.noteFailure(error));
     await this.removeFormer().catch((error: unknown) => this.noteFailure(error));
     const others = await this.listOthers(id);
     if (others.some((other) => !this.others.includes(other)))
