@@ -22,7 +22,7 @@ export class Admission {
   constructor(
     private readonly memory: MemoryLimit,
     private readonly node: Omit<RaftNode<unknown>, 'propose' | 'receive'>,
-    state: Pick<ServiceState, 'changedBytes'>,
+    state: Pick<ServiceState, 'changedBytes' | 'isDropped'>,
   ) {
     const work: Budget = new Budget(
       (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
@@ -33,7 +33,7 @@ export class Admission {
     const pinned: PinnedValues = new PinnedValues(() => memory.computePinnedRoom(pinned.used + work.used), {
       changedBytes: () => state.changedBytes,
       toleranceBytes: AUDITED_SHARE * memory.heapBytesMax,
-      isDropped: () => node.isLoadingSnapshot,
+      isDropped: () => state.isDropped,
       blockedBytes: () => (work.used === 0 && work.longestWaitMs >= BLOCKED_MS ? work.shortfall : 0),
     });
     this.budgets = createBudgets(
