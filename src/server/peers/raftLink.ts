@@ -102,6 +102,7 @@ export class RaftLink {
     let startedAt = performance.now();
     let state: 'open' | 'late' | 'ended' = 'open';
     let timer: NodeJS.Timeout | undefined;
+    let following: readonly PendingRequest[] = [];
     const attempt = (mayRepeat: boolean): void => {
       const after = this.appends[this.appends.indexOf(open) - 1]?.call;
       open.call = this.client.request(methodOfRequest[request.type], [message], { after }, (error, value) => {
@@ -125,6 +126,7 @@ export class RaftLink {
       // A large request is aborted, because the rest of its upload would only delay the next attempt.
       if (lateTypes.has(request.type) && !LinkSpeed.isLarge(bytes)) {
         state = 'late';
+        following = this.takeCallsBehind(open);
         this.dequeue(open);
         this.addLate(giveUp);
         timer = setTimeout(giveUp, LATE_MS);
@@ -141,6 +143,7 @@ export class RaftLink {
       clearTimeout(timer);
       this.dequeue(open);
       this.late.delete(giveUp);
+      for (const call of following) call.abort();
     };
     const giveUp = (): void => {
       end();
@@ -151,6 +154,18 @@ export class RaftLink {
     attempt(repeatedTypes.has(request.type));
     if (!isQueued) startTimer();
     return giveUp;
+  }
+
+  /**
+   * The appends behind one that has timed out are given up. Aborting them would close the connection on which its late
+   * response arrives, so it takes their calls over, and aborts them at its own end.
+   */
+  private takeCallsBehind(late: OpenRequest): PendingRequest[] {
+    if (late !== this.appends[0]) return [];
+    const behind = this.appends.slice(1);
+    const calls = behind.flatMap(({ call }) => call ?? []);
+    for (const append of behind) append.call = undefined;
+    return calls;
   }
 
   private dequeue(append: OpenRequest): void {

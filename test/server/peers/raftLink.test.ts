@@ -12,11 +12,13 @@ describe('concurrent appends to one peer', () => {
   let link: RaftLink;
   let posted: { xml: string; after: number; done: Done }[];
   let outcomes: SendOutcome[];
+  let aborted: number[];
   let giveUps: (() => void)[];
 
   beforeEach(() => {
     posted = [];
     outcomes = [];
+    aborted = [];
     giveUps = [];
     const calls: unknown[] = [];
     const request = (
@@ -26,7 +28,8 @@ describe('concurrent appends to one peer', () => {
       done: Done,
     ) => {
       posted.push({ xml: serializeValue(message), after: calls.indexOf(after), done });
-      calls.push({ abort: () => undefined });
+      const number = calls.length;
+      calls.push({ abort: () => aborted.push(number) });
       return calls.at(-1);
     };
     link = new RaftLink({ request } as unknown as XmlRpcClient, () => undefined);
@@ -79,6 +82,16 @@ describe('concurrent appends to one peer', () => {
     posted[0]?.done(null, JSON.stringify(accept(first)));
     await until(() => outcomes.length === 2);
     expect(outcomes[1]).to.deep.equal({ failure: 'no response within 1 ms' });
+  });
+
+  it('are aborted only after the late answer to an earlier one, which needs their connection', async () => {
+    const first = send('x', 1);
+    send();
+    await until(() => outcomes.length === 1);
+    giveUps[1]?.();
+    expect(aborted).to.deep.equal([]);
+    posted[0]?.done(null, JSON.stringify(accept(first)));
+    expect(aborted).to.deep.equal([1]);
   });
 
   it('do not wait behind one that has timed out', async () => {
