@@ -49,7 +49,7 @@ export interface Replica {
   readonly gate: LevelGate;
   readonly levels: Pick<Levels, 'fencedPeers' | 'requireUnfenced'>;
   readonly wallClock: Pick<WallClock, 'now'>;
-  readonly linkTimes: Pick<LinkTimes, 'windowOf'>;
+  readonly linkTimes: Pick<LinkTimes, 'isDistant'>;
   /** Forwards calls to the current leader. */
   readonly router: LeaderRouter<CommandResult>;
   readonly state: ServiceState;

@@ -74,7 +74,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     }),
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
-    gainsFromEarlyCommit: (peer) => replica.linkTimes.windowOf(peer) > 1,
+    gainsFromEarlyCommit: (peer) => replica.linkTimes.isDistant(peer),
     salt,
   });
   const keys = new KeyValueService(log, state.keys, node);
