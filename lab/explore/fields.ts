@@ -174,7 +174,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'sentRound',
       'replication',
     ),
-    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'isCaughtUp'),
+    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'isCaughtUp', 'snapshotLag'),
     catchUpRound: { atRest: (round: object | null) => round && { ...round, ticksLeft: ELECTION_TICKS } },
     // Sequence numbers grow for ever, and are only compared with that of the append in flight: see `AwaitedRequest`.
     sequence: 'ignored',

@@ -77,6 +77,8 @@ export class Progress {
   private awaitedTicks = 0;
   /** Whether there was more to send than its last append could carry. */
   isBehind = false;
+  /** How many entries of the leader's latest snapshot it lacked; Infinity once a transfer has begun. */
+  private snapshotLag = 0;
 
   /** @param next index of the entry that the next append begins with */
   constructor(private next: number) {}
@@ -171,8 +173,16 @@ export class Progress {
   /** Starts to send this snapshot to the follower. */
   beginTransfer(snapshot: Snapshot): SnapshotTransfer {
     const transfer = { snapshot, nextChunk: 0 };
+    this.snapshotLag = Infinity;
     this.replication = { mode: 'snapshot', isPaused: false, transfer };
     return transfer;
+  }
+
+  /** Call when the leader has taken a snapshot up to `index`. Returns whether the follower has gained since the last. */
+  measureLag(index: number): boolean {
+    const before = this.snapshotLag;
+    this.snapshotLag = Math.max(0, index - this.matchIndex);
+    return this.snapshotLag < before;
   }
 
   /** Notes that a chunk of the snapshot is sent; returns its sequence number. */

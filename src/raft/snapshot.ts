@@ -5,14 +5,15 @@ import type { Snapshot } from './types.js';
 
 /**
  * Section 7: a durable snapshot of this server's own state replaces the entries that it covers, except for a short tail
- * for followers that lag slightly.
+ * for followers that lag slightly, and for the entries of those that are catching up.
  *
  * @param followers of this server, if it leads
  */
 export function adoptSnapshot(state: RaftState, snapshot: Snapshot, followers: Iterable<Progress>): void {
   state.snapshot = snapshot;
   state.changes.snapshot = snapshot.last;
-  compactLog(state, Math.min(tailStart(state, snapshot.last.index), ...neededByTransfers(state, followers)));
+  const needed = neededByFollowers(state, snapshot, followers);
+  compactLog(state, Math.min(tailStart(state, snapshot.last.index), ...needed));
 }
 
 /** Figure 13, steps 6 to 8: a leader's snapshot replaces the log, unless the log has committed all of it meanwhile. */
@@ -34,7 +35,7 @@ export function installSnapshot(state: RaftState, snapshot: Snapshot, needsLoadi
 }
 
 /**
- * Discards the entries that were kept for transfers of older snapshots; those transfers restart with the latest one.
+ * Discards the entries that were kept for followers that are catching up; those get the latest snapshot instead.
  * Otherwise the entries would stay until the next snapshot, for which there may not be enough disk space.
  */
 export function diskShort(state: RaftState): void {
@@ -61,11 +62,29 @@ function tailStart({ config, log }: RaftState, last: number): number {
   return index;
 }
 
-/** A follower that is receiving a snapshot needs the log after it; silent followers do not hold back compaction. */
-function neededByTransfers({ config, log }: RaftState, followers: Iterable<Progress>): number[] {
-  return [...followers].flatMap(({ transfer, contactTicks }) => {
-    if (transfer === null || (contactTicks ?? Infinity) >= config.silentTicksMax) return [];
-    const { index } = transfer.snapshot.last;
-    return log.continuesFrom(index) ? [index] : [];
+/** The indexes after which followers need the log. Silent followers do not hold back compaction. */
+function neededByFollowers(
+  { config, log }: RaftState,
+  newest: Snapshot,
+  followers: Iterable<Progress>,
+): number[] {
+  return [...followers].flatMap((progress) => {
+    const index = resumesAfter(progress, newest);
+    const isSilent = (progress.contactTicks ?? Infinity) >= config.silentTicksMax;
+    return index !== null && !isSilent && log.continuesFrom(index) ? [index] : [];
   });
+}
+
+/**
+ * The index after which a follower that is catching up needs the log; null if the newest snapshot serves it better.
+ *
+ * A transfer is restarted if the newest snapshot, whose chunks may be larger, takes less than half of the round trips that
+ * are left. After a transfer, the log is kept as long as the follower lags less at each snapshot than at the one before.
+ * Otherwise the writes during one transfer would cause the next, and a follower that is too slow would fill the disk.
+ */
+function resumesAfter(progress: Progress, newest: Snapshot): number | null {
+  const { transfer, matchIndex } = progress;
+  if (transfer === null) return progress.measureLag(newest.last.index) ? matchIndex : null;
+  const chunksLeft = transfer.snapshot.chunks.length - transfer.nextChunk;
+  return 2 * newest.chunks.length < chunksLeft ? null : transfer.snapshot.last.index;
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import type { InstallSnapshot } from '../../src/raft/types.js';
+import type { AppendEntries, InstallSnapshot } from '../../src/raft/types.js';
 import {
   accept,
   chunkOf,
@@ -272,6 +272,43 @@ describe('7 and figure 13 InstallSnapshot: the leader', () => {
     expect(second).to.deep.include({ last: SNAPSHOT.last, chunk: 1, chunkCount: 3, data: '2.10/1' });
     const rest = only(harness.receive(haveSnapshot(second)), 'appendEntries', 1);
     expect(rest.entries.map(({ index }) => index)).to.deep.equal([11, 12, 13]);
+  });
+
+  it('switches to the newest one if that has less than half of the chunks that are left', () => {
+    const { harness, first, won } = lagging({ size: 5, config: { tailEntriesMax: 0 } });
+    harness.replicate(won, [2, 3, 4]);
+    harness.staged(snapshotOf(5, 13, 1));
+    expect(nextOf(harness.receive(wantChunk(first, 1)))).to.deep.include({ chunk: 0, chunkCount: 1 });
+  });
+
+  describe('after the transfer', () => {
+    /** Server 1 has installed the snapshot, and lacks three entries of the next one. It gets two in each append. */
+    function catchingUp(): { harness: CoreHarness; append: AppendEntries } {
+      const { harness, first, won } = lagging({
+        size: 5,
+        config: { tailEntriesMax: 0, appendEntriesMax: 2 },
+      });
+      harness.replicate(won, [2, 3, 4]);
+      const append = only(harness.receive(haveSnapshot(first)), 'appendEntries', 1);
+      harness.staged(snapshotOf(5, 13, 2));
+      return { harness, append };
+    }
+
+    it('keeps the log for a follower that lags less at each snapshot', () => {
+      const { harness, append } = catchingUp();
+      expect(harness.status.firstIndex).to.equal(11);
+      harness.receive(accept(append));
+      harness.replicate(harness.propose(), [2, 3, 4]);
+      harness.staged(snapshotOf(5, 14, 2));
+      expect(harness.status.firstIndex).to.equal(13);
+    });
+
+    it('does not keep it for a follower that falls further behind', () => {
+      const { harness } = catchingUp();
+      harness.replicate(harness.propose(), [2, 3, 4]);
+      harness.staged(snapshotOf(5, 14, 2));
+      expect(harness.status.firstIndex).to.equal(15);
+    });
   });
 
   it('takes the newest one for a follower that begins anew, and no longer holds its log for the old one', () => {

@@ -140,7 +140,7 @@ export const snapshotMutations: readonly Mutation[] = [
     id: 's52',
     title: 'the log that a follower needs after its snapshot is dropped under it',
     source: ours,
-    edits: [{ file: snapshot, find: ', ...neededByTransfers(state, followers))', replace: ')' }],
+    edits: [{ file: snapshot, find: ', ...needed)', replace: ')' }],
   },
   {
     id: 's53',
@@ -149,10 +149,28 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: snapshot,
-        find: '(contactTicks ?? Infinity) >= config.silentTicksMax',
-        replace: '(contactTicks ?? 0) >= config.silentTicksMax * 1e9',
+        find: '(progress.contactTicks ?? Infinity) >= config.silentTicksMax',
+        replace: '(progress.contactTicks ?? 0) >= config.silentTicksMax * 1e9',
       },
     ],
+  },
+  {
+    id: 'sc01',
+    title: 'the log is dropped under a follower that is catching up after its snapshot',
+    source: ours,
+    edits: [{ file: progress, find: '    this.snapshotLag = Infinity;\n', replace: '' }],
+  },
+  {
+    id: 'sc02',
+    title: 'a follower that falls further behind holds the log for ever',
+    source: ours,
+    edits: [{ file: progress, find: 'this.snapshotLag < before', replace: 'before > 0' }],
+  },
+  {
+    id: 'sc03',
+    title: 'a transfer keeps its small chunks although the newest snapshot has far fewer',
+    source: ours,
+    edits: [{ file: snapshot, find: '2 * newest.chunks.length < chunksLeft', replace: 'chunksLeft < 0' }],
   },
   {
     id: 's54',

@@ -166,7 +166,7 @@ export function buildReplica(
         return stored.snapshotBytes();
       },
       get chunkChars() {
-        return snapshotChunkChars(state.bytesWithHistory);
+        return snapshotChunkChars(state.bytesWithHistory, linkTimes.longestRoundTripMs);
       },
     },
     generateId,

@@ -32,7 +32,7 @@ interface ExtentContents {
 /** A sparse index of the durable entries, by which they are read back from their segments. */
 export class LogIndex {
   private extents: Extent[] = [];
-  /** An extent usually holds several pages. */
+  /** A page usually begins in the extent in which the previous one ended. */
   private lastRead: WeakRef<ExtentContents> | undefined;
 
   constructor(
@@ -55,26 +55,35 @@ export class LogIndex {
   }
 
   /**
-   * Reads a page of entries, which begins with `from`.
+   * Reads a page of entries, which begins with `from`. It spans extents, because a follower gets one page per round trip.
    * @param terms of the log, to tell its entries from truncated ones with the same indexes
    * @throws Corruption, or a file system error
    */
   async read(from: number, terms: TermRuns): Promise<Entry[]> {
-    const extent = this.extents.findLast(({ firstIndex }) => firstIndex <= from);
+    let extent = this.extentOf(from);
     if (extent === undefined) throw new Corruption(`entry ${from} is missing`);
-    const { bytes, groups } = await this.contentsOf(extent);
     const page: Entry[] = [];
     let pageBytes = 0;
     const isNext = ({ index, term }: EntryId): boolean =>
       index === from + page.length && index <= terms.lastIndex && term === terms.termAt(index);
-    for (const group of groups)
-      for (const record of recordsOf(bytes, group, isNext)) {
-        if (record.kind !== 'entry' || !isNext(record.entry)) continue;
-        pageBytes += entryBytes(record.entry);
-        if (page.push(record.entry) === PAGE_ENTRIES || pageBytes >= PAGE_BYTES) return page;
-      }
-    if (page.length > 0) return page;
-    throw new Corruption(`entry ${from} is missing from the file ${segmentNameOf(extent.segment)}`);
+    for (;;) {
+      const { bytes, groups } = await this.contentsOf(extent);
+      for (const group of groups)
+        for (const record of recordsOf(bytes, group, isNext)) {
+          if (record.kind !== 'entry' || !isNext(record.entry)) continue;
+          pageBytes += entryBytes(record.entry);
+          if (page.push(record.entry) === PAGE_ENTRIES || pageBytes >= PAGE_BYTES) return page;
+        }
+      if (page.length === 0)
+        throw new Corruption(`entry ${from} is missing from the file ${segmentNameOf(extent.segment)}`);
+      const next = this.extentOf(from + page.length);
+      if (next === undefined || next.firstIndex <= extent.firstIndex) return page;
+      extent = next;
+    }
+  }
+
+  private extentOf(index: number): Extent | undefined {
+    return this.extents.findLast(({ firstIndex }) => firstIndex <= index);
   }
 
   private async contentsOf(extent: Extent): Promise<ExtentContents> {

@@ -71,6 +71,16 @@ describe('entries that the write-ahead log reads back', function () {
       await close(second);
     });
 
+  it('come in pages that fill an append, also if they were written one at a time', async () => {
+    const storage = await WriteAheadLog.open(newDirectory(), identity, SIZES);
+    const writer = new BatchWriter(storage);
+    for (let index = 1; index <= 30; index += 1)
+      await writer.persist({ appended: [entry(1, index, 100_000)] });
+    const page = await promisify(storage.reader.read)(3);
+    await writer.close();
+    expect(page).to.have.length(11);
+  });
+
   it('fail the storage if they were damaged on the disk', async () => {
     const directory = newDirectory();
     const storage = await WriteAheadLog.open(directory, identity, SIZES);
