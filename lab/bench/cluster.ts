@@ -6,6 +6,8 @@ import { freePorts } from '../cluster/ports.js';
 import type { Program } from '../cluster/program.js';
 import { ProxyMesh } from '../cluster/proxyMesh.js';
 import { type ClientCertificate, ClusterSecrets, newToken } from '../cluster/secrets.js';
+import { slowSyncs } from '../cluster/slowSyncs.js';
+import { linkRoundTripMs, type UnequalServers } from '../cluster/unequalServers.js';
 import { memoryMib } from '../cluster/usage.js';
 import { until } from '../cluster/waiting.js';
 import { startRelay } from './conditions.js';
@@ -17,7 +19,8 @@ import { rolesOf } from './rounds.js';
 const START_MS = 600_000;
 const DELAY_PROBE = ['--import', 'tsx', '--import', join(import.meta.dirname, 'loopDelay.ts')];
 
-interface BenchOptions extends Pick<ClusterOptions, 'durable' | 'flags' | 'main' | 'nodeFlags'> {
+interface BenchOptions
+  extends Pick<ClusterOptions, 'durable' | 'flags' | 'main' | 'nodeFlags'>, UnequalServers {
   /** Turns on TLS and tokens. The token of the clients has this permission. */
   readonly permission?: string | undefined;
   /** The round trip between the servers. @default they connect directly */
@@ -37,15 +40,26 @@ export interface BenchTls {
 export class BenchCluster extends Cluster implements System {
   tls: BenchTls | undefined;
   private readonly delays = temporaryFolder();
+  private unequal: UnequalServers = {};
   private finder: SurfStoreClient | undefined;
 
   static async open(size: number, options: BenchOptions): Promise<BenchCluster> {
-    const { permission, roundTripMs, measuresDelays = false, flags = [], nodeFlags = [] } = options;
+    const {
+      permission,
+      roundTripMs,
+      disksMs,
+      linksMs,
+      measuresDelays = false,
+      flags = [],
+      nodeFlags = [],
+    } = options;
     const ports = await freePorts(size);
     const relays =
-      roundTripMs === undefined
+      (roundTripMs ?? linksMs) === undefined
         ? undefined
-        : await ProxyMesh.start(ports, (target) => startRelay(target, roundTripMs));
+        : await ProxyMesh.start(ports, (target, from, to) =>
+            startRelay(target, (roundTripMs ?? 0) + linkRoundTripMs(options, from, to)),
+          );
     const started = {
       ...options,
       nodeFlags: [...(measuresDelays ? DELAY_PROBE : []), ...nodeFlags],
@@ -53,17 +67,28 @@ export class BenchCluster extends Cluster implements System {
       startMs: START_MS,
     };
     const cluster = new BenchCluster(ports, ['--log-level', 'warn', ...flags], started, relays?.route);
+    cluster.unequal = { disksMs, linksMs };
     atEnd(() => process.stderr.write(cluster.stderr));
     await (permission === undefined ? cluster.restart(...cluster.ids) : cluster.startSecurely(permission));
     return cluster;
   }
 
   override launch(id: number, flags?: readonly string[]): Program {
-    return super.launch(id, flags, { LOOP_DELAY_FILE: join(this.delays, String(id)) });
+    const syncMs = this.unequal.disksMs?.[id] ?? 0;
+    return super.launch(id, flags, {
+      ...(syncMs > 0 && slowSyncs(syncMs)),
+      LOOP_DELAY_FILE: join(this.delays, String(id)),
+    });
   }
 
+  /** Among unequal servers, server 0 is made the leader, so that all measurements are of the same arrangement. */
   async roles(): Promise<Roles> {
-    const { id } = await (this.finder ??= this.connect(SurfStoreClient)).findLeader();
+    const finder = (this.finder ??= this.connect(SurfStoreClient));
+    let { id } = await finder.findLeader();
+    if (id !== 0 && (this.unequal.disksMs ?? this.unequal.linksMs) !== undefined) {
+      await this.waitForVoters();
+      id = await finder.transfer(0);
+    }
     const secrets = this.credentials;
     const servers = this.servers.map((server) => ({ ...server, secrets, pid: this.process(server.id).pid }));
     return rolesOf(servers, ({ port }) => port === this.port(id));

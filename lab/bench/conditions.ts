@@ -1,8 +1,9 @@
 // The conditions of a deployed cluster, which the benchmarks apply alike to this system and to etcd.
 import { atEnd } from '../cluster/cluster.js';
+import type { UnequalServers } from '../cluster/unequalServers.js';
 import { TcpProxy } from '../kit/processes/tcpProxy.js';
 
-export interface Conditions {
+export interface Conditions extends UnequalServers {
   /** Whether all connections use TLS, and the clients log in. */
   readonly secure?: boolean;
   /** Whether the clients call all servers, instead of only the leader. */
@@ -11,11 +12,19 @@ export interface Conditions {
   readonly roundTripMs?: number | undefined;
 }
 
-export function describeConditions({ secure, allAddresses, roundTripMs }: Conditions): string {
+export function describeConditions({
+  secure,
+  allAddresses,
+  roundTripMs,
+  disksMs,
+  linksMs,
+}: Conditions): string {
   return [
     secure === true ? 'TLS and logins' : 'plain text',
     allAddresses === true ? 'clients at all servers' : 'clients at the leader',
     ...(roundTripMs === undefined ? [] : [`a round trip of ${roundTripMs} ms between the servers`]),
+    ...(disksMs === undefined ? [] : [`syncs delayed by ${disksMs.join('/')} ms`]),
+    ...(linksMs === undefined ? [] : [`links delayed by ${linksMs.join('/')} ms`]),
   ].join(', ');
 }
 

@@ -103,26 +103,36 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
   ].join('\n');
 }
 
-/** Starts the two clusters of a build; returns a function from a case to its subject. */
+/** Starts the clusters of a build; returns a function from a case to its subject. */
 async function startBuild(
-  { servers, cpuProfile, roundTripMs, secure = false, limited = false, revisions = false }: OwnCaseSettings,
+  settings: OwnCaseSettings,
   systemName: string,
   main?: string,
 ): Promise<(one: Case) => Subject> {
+  const { servers, cpuProfile, roundTripMs, disksMs, linksMs } = settings;
+  const { secure = false, limited = false, revisions = false } = settings;
   const nodeFlags = cpuProfile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProfile}`];
   const permission = limited ? LIMITED_PERMISSION : secure ? 'write' : undefined;
   const start = async (durable: boolean): Promise<BenchCluster> => {
-    const cluster = await BenchCluster.open(servers, { durable, permission, nodeFlags, main, roundTripMs });
+    const cluster = await BenchCluster.open(servers, {
+      durable,
+      permission,
+      nodeFlags,
+      main,
+      roundTripMs,
+      disksMs,
+      linksMs,
+    });
     await fill(cluster);
     if (revisions) await listOnce(cluster);
     return cluster;
   };
-  const inMemory = await start(false);
+  const inMemory = disksMs === undefined ? await start(false) : undefined;
   const onDisk = await start(true);
   return ({ durable, ...rest }) => ({
     ...rest,
     systemName,
-    system: durable ? onDisk : inMemory,
+    system: durable ? onDisk : (inMemory ?? onDisk),
     hasRuntimeMetrics: !limited,
   });
 }
@@ -130,7 +140,9 @@ async function startBuild(
 /** Gives the cluster some files and a key. */
 async function fill(cluster: BenchCluster): Promise<void> {
   const client = cluster.connect(SurfStoreClient);
-  for (let file = 0; file < FILES; file += 1) await client.updateFile(`file-${file}`, 1, ['d'.repeat(64)]);
+  await Promise.all(
+    Array.from({ length: FILES }, (_, file) => client.updateFile(`file-${file}`, 1, ['d'.repeat(64)])),
+  );
   await cluster.connect(KeyValueClient).put(BENCH_KEY, ['d'.repeat(64)]);
 }
 
@@ -142,9 +154,11 @@ async function listOnce(cluster: BenchCluster): Promise<void> {
   }
 }
 
-/** The requested cases, and always `ping`, since the others are compared with it. */
-function casesOf({ cases, values }: OwnCaseSettings): readonly Case[] {
-  const all = values === true ? [PING, ...VALUE_CASES] : CASES;
+/** The requested cases, and `ping`, with which the others are compared. Slow disks leave only the durable cases. */
+function casesOf({ cases, values, disksMs }: OwnCaseSettings): readonly Case[] {
+  const all = (values === true ? [PING, ...VALUE_CASES] : CASES).filter(
+    ({ durable }) => durable || disksMs === undefined,
+  );
   return cases === undefined ? all : all.filter(({ name }) => name === PING.name || cases.includes(name));
 }
 
@@ -162,7 +176,8 @@ function columnsOf(settings: OwnCaseSettings, measured: readonly MeasuredCase[])
     measured.find(({ own }) => own === subject)?.other;
   const columns = [operationColumn, ...latencyColumns(settings), ...costColumns];
   // In an open loop all cases are equally fast.
-  if (settings.openLoop === undefined) columns.push(shareOf('of ping', () => measured[0]?.own));
+  if (settings.openLoop === undefined && settings.disksMs === undefined)
+    columns.push(shareOf('of ping', () => measured[0]?.own));
   if (settings.against === undefined) return columns;
   return [
     ...columns,

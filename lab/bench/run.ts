@@ -4,6 +4,7 @@
  */
 import { Command, Option } from 'commander';
 import { runAndCleanUp } from '../cluster/interrupts.js';
+import { disksOption, linksOption } from '../cluster/unequalServers.js';
 import { comparePeers, type ComparisonSettings } from './comparison.js';
 import { measureFootprint } from './footprint.js';
 import { LoadProcess } from './loadProcess.js';
@@ -33,14 +34,18 @@ async function run(flags: Flags): Promise<string> {
   return flags.peers === true ? comparePeers(settings, load) : measureOwnCases(settings, load);
 }
 
+const OTHER_MODES = ['peers', 'restarts', 'footprint'];
+
 const program = new Command('bench')
   .description('measures clusters of this build on this machine')
   .option('--servers <n>', 'size of the cluster', Number, 3)
   .option('--rounds <n>', 'rounds over all cases', Number, 5)
   .option('--seconds <n>', 'length of one measurement', Number, 3)
   .option('--clients <list>', 'numbers of clients (default: 1,16,64)', wholeNumbers)
-  .option('--cases <names>', 'only these, separated by semicolons; ping is always there', (text) =>
-    text.split(';').map((name) => name.trim()),
+  .option(
+    '--cases <names>',
+    'only these, separated by semicolons; ping is added, except with --disks-ms',
+    (text) => text.split(';').map((name) => name.trim()),
   )
   .option('--values', 'other cases: durable PUTs of 4 KB and 100 KB, of random bytes and of JSON text')
   .option('--against <main.js>', 'measure another build in turn with this one, and print the ratios')
@@ -58,6 +63,8 @@ const program = new Command('bench')
   )
   .option('--all-addresses', 'spread the clients over all servers, for the calls that every server answers')
   .option('--round-trip-ms <ms>', 'put a relay with this round trip between the servers', wholeNumber)
+  .addOption(disksOption.conflicts(OTHER_MODES))
+  .addOption(linksOption.conflicts(OTHER_MODES))
   .option(
     '--revisions',
     'this build serves listings first, so that it maintains the indexes of its change feeds',

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Argument, Command, InvalidArgumentError, Option } from 'commander';
 import { redirectWarnings } from '../../src/client/cluster/warnings.js';
+import { disksOption, linksOption } from '../cluster/unequalServers.js';
 import { exitOnBadUsage, wholeNumber, positive } from '../kit/flagValues.js';
 import { runBatch } from './batch.js';
 import { matrix, randomPlan, transientFaults } from './combinations.js';
@@ -63,6 +64,8 @@ const command = new Command('robustness')
     wholeNumber,
   )
   .option('--mbit <n>', 'the speed of each link between two servers, in each direction', positive)
+  .addOption(disksOption)
+  .addOption(linksOption)
   .option('--handshakes <n>', `in each burst (default: ${defaultPlan.handshakes})`, wholeNumber)
   .option('--flags <list>', 'further flags of the servers, separated by commas', (text) => text.split(','))
   .option('--secure', 'with TLS and tokens')

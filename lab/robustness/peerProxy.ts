@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from '../cluster/ports.js';
 import { ProxyMesh } from '../cluster/proxyMesh.js';
+import { linkRoundTripMs, type UnequalServers } from '../cluster/unequalServers.js';
 import { TcpProxy, type ProxyConnection } from '../kit/processes/tcpProxy.js';
 
 /** A follower calls this method to probe whether its leader is alive, after the leader's connection has closed. */
@@ -22,7 +23,11 @@ export class PeerProxy extends TcpProxy {
    * @param ports where the servers listen, by id
    * @param mbit unless 0, the bandwidth of each direction of a link, for all its connections together
    */
-  static startMesh(ports: readonly number[], mbit: number): Promise<ProxyMesh<PeerProxy>> {
+  static startMesh(
+    ports: readonly number[],
+    mbit: number,
+    links: UnequalServers = {},
+  ): Promise<ProxyMesh<PeerProxy>> {
     const busyUntil = new Map<string, number>();
     const transmit = (direction: string, bytes: number): Promise<void> => {
       const now = performance.now();
@@ -34,7 +39,8 @@ export class PeerProxy extends TcpProxy {
       const throttle = (bytes: number, isRequest: boolean): Promise<void> =>
         transmit(isRequest ? `${from}-${to}` : `${to}-${from}`, bytes);
       const [port = 0] = await freePorts(1);
-      const proxy = new PeerProxy([target], { port, ...(mbit > 0 && { throttle }) });
+      const delayMs = linkRoundTripMs(links, from, to) / 2;
+      const proxy = new PeerProxy([target], { port, delayMs, ...(mbit > 0 && { throttle }) });
       await proxy.listen();
       return proxy;
     });

@@ -22,6 +22,8 @@ export interface Plan {
   readonly pauseMs: number;
   readonly syncMs: number;
   readonly mbit: number;
+  readonly disksMs: readonly number[];
+  readonly linksMs: readonly number[];
   readonly handshakes: number;
   readonly flags: readonly string[];
   readonly secure: boolean;
@@ -50,6 +52,8 @@ export const defaultPlan: Plan = {
   pauseMs: 30,
   syncMs: 0,
   mbit: 0,
+  disksMs: [],
+  linksMs: [],
   handshakes: 1_000,
   flags: [],
   secure: false,

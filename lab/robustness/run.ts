@@ -9,6 +9,7 @@ import { Prng } from '../kit/prng.js';
 import { checkServers } from './checks/servers.js';
 import type { Fault, FaultContext } from './faults/fault.js';
 import { faults } from './faults/index.js';
+import { slowDisk } from './faults/slowDisk.js';
 import { fillStore, whyNotFull } from './full/condition.js';
 import { Measurements } from './measurements.js';
 import { Operator } from './operator.js';
@@ -127,6 +128,7 @@ class Run {
     const { plan } = bed;
     const chosen = Object.entries(workloads).filter(([name]) => plan.workloads.includes(name));
     if (plan.full !== undefined) refuse('full', whyNotFull(plan));
+    if (plan.disksMs.length > 0) refuse('--disks-ms', slowDisk.prepare?.(bed));
     for (const name of new Set([...plan.faults, ...plan.during]))
       refuse(name, faultNamed(name).prepare?.(bed));
     for (const [name, workload] of chosen) refuse(name, workload.prepare?.(bed));

@@ -1,4 +1,5 @@
 import { defaultOptions } from '../../src/config/options.js';
+import { FAR_FOLLOWER, SLOW_FOLLOWERS } from './faults/unequalFollowers.js';
 import type { Plan } from './plan.js';
 
 export interface Scenario {
@@ -189,6 +190,14 @@ export const scenarios = {
     about: 'large values cross slow links without an election',
     run: { ...TIMED, faults: ['large-values'], servers: 5, mbit: 50, rounds: 3, clients: 1, inMemory: true },
     isLong: true,
+  },
+  'slow-followers': {
+    about: 'a write waits for few syncs of distant followers whose disks are slow',
+    run: { ...TIMED, faults: ['steady-writes'], ...SLOW_FOLLOWERS },
+  },
+  'far-follower': {
+    about: 'a distant follower catches up with one snapshot, under writes of 2 MB/s',
+    run: { ...TIMED, faults: ['distant-refill'], ...FAR_FOLLOWER },
   },
   failover: {
     about: 'the time of a failover',

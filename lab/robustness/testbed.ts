@@ -69,8 +69,9 @@ export class Testbed {
   static async prepare(plan: Plan, isTimed: boolean): Promise<Testbed> {
     let proxies: ProxyMesh<PeerProxy> | undefined;
     const routes = async (ports: readonly number[]) =>
-      (proxies = await PeerProxy.startMesh(ports, plan.mbit)).route;
-    const layout = { durable: !plan.inMemory, ...((plan.proxies || plan.mbit > 0) && { routes }) };
+      (proxies = await PeerProxy.startMesh(ports, plan.mbit, plan)).route;
+    const hasProxies = plan.proxies || plan.mbit > 0 || plan.linksMs.length > 0;
+    const layout = { durable: !plan.inMemory, ...(hasProxies && { routes }) };
     const cluster = await Cluster.prepare(plan.servers + (isTimed ? 0 : SPARE_SERVERS), [], layout);
     return new Testbed(plan, cluster, proxies, isTimed);
   }

@@ -26,6 +26,7 @@ import { slowLink } from './slowLink.js';
 import { snapshot } from './snapshot.js';
 import { staleMajority } from './staleMajority.js';
 import { transfer } from './transfer.js';
+import { distantRefill, steadyWrites } from './unequalFollowers.js';
 import { upgrade } from './upgrade.js';
 
 /** A fault that is listed here joins the command line, the matrix and, unless it is timed, the random combinations. */
@@ -59,6 +60,8 @@ export const faults: Readonly<Record<string, Fault>> = {
   'follower-restart': followerRestart,
   'partial-partition': partialPartition,
   'large-values': largeValues,
+  'steady-writes': steadyWrites,
+  'distant-refill': distantRefill,
   noise,
   'noise-with-refusals': noiseWithRefusals,
   idle,

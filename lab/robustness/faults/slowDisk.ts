@@ -13,6 +13,7 @@ export const slowDisk: Fault = {
     const env = slowSyncs(0);
     for (const id of bed.ids)
       bed.environments.set(id, { ...env, SYNC_DELAY_FILE: temporaryFile('delay', '') });
+    delaySyncs(bed, bed.ids, 0);
     return undefined;
   },
   async inject(context) {
@@ -30,7 +31,8 @@ export const slowDisk: Fault = {
   },
 };
 
-/** Needs the preparation of {@link slowDisk}. */
+/** Adds this delay to that of `--disks-ms`. Needs the preparation of {@link slowDisk}. */
 export function delaySyncs(bed: Testbed, ids: readonly number[], syncMs: number): void {
-  for (const id of ids) truncateSync(bed.environments.get(id)?.['SYNC_DELAY_FILE'] ?? '', syncMs);
+  for (const id of ids)
+    truncateSync(bed.environments.get(id)?.['SYNC_DELAY_FILE'] ?? '', syncMs + (bed.plan.disksMs[id] ?? 0));
 }
