@@ -135,6 +135,11 @@ describe('an older release', () => {
       expect([receive(watch, older), watch.levels.fencedPeers]).to.deep.equal(['accepted', []]);
     });
 
+  it('is not assumed behind a request that was written by hand', () => {
+    const watch = new Watch(LEVEL);
+    expect([receive(watch, undefined), watch.levels.fencedPeers]).to.deep.equal(['accepted', []]);
+  });
+
   it('takes part until the level rises; then its answers count as lost', () => {
     const watch = new Watch();
     expect(watch.ask(2, older)).to.have.property('response');
