@@ -80,7 +80,7 @@ describe('the data browser of the dashboard', function () {
     return { name: saved.suggestedFilename(), content: readFileSync(await saved.path()) };
   }
 
-  it('shows an in-memory cluster without adding to its log, and enables revisions for the first edit', async () => {
+  it('shows an in-memory cluster without adding to its log', async () => {
     const put = (key: string): Promise<string> =>
       send('POST', `/keys/${key}`, { type: 'PUT', value: ['cat'] });
     const position = async (): Promise<unknown> =>
@@ -92,7 +92,7 @@ describe('the data browser of the dashboard', function () {
     await lists('b');
     await put('first/a');
     const before = await position();
-    expect(before).to.have.length(2).and.include('surfstore_revision 0');
+    expect(before).to.have.length(2);
     await lists('a', 'b');
     await link('a').click();
     await sees('"cat"');

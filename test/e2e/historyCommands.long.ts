@@ -136,7 +136,7 @@ describe('the commands for history, plain values and leases', function () {
     ),
     ['history keep --files 64', 2, 'with its unit'],
     ['history compact', 2, '--before WHEN or --all'],
-    ['cat app/a --at 99999999', 1, 'does not exist yet'],
+    ['cat app/a --at 99999999999999', 1, 'does not exist yet'],
     ['undelete app/none', 1, 'revert --prefix'],
     ['revert other/ --prefix --to 1', 1, 'notAllowed'],
   ] as const)

@@ -87,6 +87,12 @@ describe('an operator who follows the advice about members', function () {
 
   it('is told of two clusters, and keeps the one with the data', async () => {
     await stop(0);
+    // With an empty server 0 at another address, the two form a cluster of their own.
+    const other = fileOf(3, 1, 2);
+    const substitute = surfstore(['server', other, '0', '--data-dir', temporaryFolder()]);
+    await start(other, [1, 2]);
+    await healthy(other);
+    await substitute.kill();
     await start(three, [1, 2]);
     await run('kv', 'list', three);
     await start(three, [0]);

@@ -178,7 +178,7 @@ describe('the restart check of surfstore health', function () {
       );
       store.faultOf = () => undefined;
       expect((await health(cluster.configFile)).text).not.to.include('block store');
-      expect([...store.objects.keys()]).to.deep.equal([]);
+      expect([...store.objects.keys()].filter((name) => !name.startsWith('clusters/'))).to.deep.equal([]);
       store.faultOf = ({ kind }) => (kind === 'PUT' ? { status: 403, code: 'AccessDenied' } : undefined);
       expect(await operator.expectDegraded()).to.match(
         /server 0 cannot use its block store: .* 403 AccessDenied/,

@@ -37,14 +37,16 @@ describe('servers whose names resolve to the wrong IP addresses', function () {
     faults.set({ hosts: Object.fromEntries(machines.map((machine, id) => [`s${id}.test`, ip(machine)])) });
   }
 
-  async function start(id: number, machine: number, ...flags: readonly string[]): Promise<void> {
+  async function start(id: number, machine: number, ...flags: readonly string[]) {
     const config = temporaryFile(
       'cluster.txt',
       `M: 3\n${ids.map((each) => `metadata${each}: s${each}.test:${port}\n`).join('')}`,
     );
-    await surfstore(['server', config, String(id), '--bind', ip(machine), ...flags], {
+    const server = surfstore(['server', config, String(id), '--bind', ip(machine), ...flags], {
       env: faults.env,
-    }).firstLine(LONG_TIMEOUT_MS);
+    });
+    await server.firstLine(LONG_TIMEOUT_MS);
+    return server;
   }
 
   /** The distinct values of `Surfstore-Copies` for 20 blocks. */
@@ -81,8 +83,9 @@ describe('servers whose names resolve to the wrong IP addresses', function () {
 
   it('do not store blocks on a server of another cluster that has the same number', async () => {
     resolveTo(0, 1, 2);
-    await Promise.all([1, 2].map((id) => start(id, id, '--data-dir', temporaryFolder())));
-    await ready(1);
+    const [first] = await Promise.all(ids.map((id) => start(id, id, '--data-dir', temporaryFolder())));
+    await Promise.all(ids.map(ready));
+    await first?.kill();
     await surfstore([
       'server',
       writeClusterFile([port]),
@@ -92,7 +95,7 @@ describe('servers whose names resolve to the wrong IP addresses', function () {
       '--data-dir',
       temporaryFolder(),
     ]).firstLine(LONG_TIMEOUT_MS);
-    await ready(0);
+    await Promise.all([0, 1].map(ready));
     expect(await copiesAt(1)).to.deep.equal(['2']);
     expect(await (await ask(0, '/blocks')).json()).to.include({ blocks: 0 });
   });

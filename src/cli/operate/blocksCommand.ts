@@ -205,11 +205,13 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
   if (from !== undefined && !repair)
     throw new UsageError('--from needs --repair: it stores what the folder holds');
   const run = async ({ cluster, connection, client }: Session<SurfStoreClient>): Promise<void> => {
+    const metadata = new MetadataClient(connection);
+    const isRetained = (await metadata.getHistory()).files_for_ms > 0;
+    // A linearizable read leads the client past a former leader that is cut off.
+    await client.getForgotten();
     const leader = await client.findLeader();
     const { files: filesExpected } = await client.status(leader.id);
-    const metadata = new MetadataClient(connection);
     await withCalls(async (calls) => {
-      const isRetained = (await metadata.getHistory()).files_for_ms > 0;
       const options = { repair, from, blockSize: size, seen: new CompactSet() };
       const verifyAll = (pages: AsyncIterable<Version[]>, expected = 0): Promise<Verification> =>
         withProgress('verifying', 'blocks', (progress) =>
