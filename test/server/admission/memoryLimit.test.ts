@@ -1,6 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
-import { LEVEL_OF } from '../../../src/protocol/levels.js';
 import { classifyRefusal } from '../../../src/protocol/errors.js';
 import { historiesAtRisk } from '../../../src/server/health/retentionRisk.js';
 import type { Heap } from '../../../src/process/heap.js';
@@ -101,36 +100,36 @@ describe('the memory limit', () => {
     limit.check();
   }
 
-  function reachCapacityLevel(): void {
-    Object.defineProperty(state.level, 'current', { value: LEVEL_OF.largeState });
-  }
-
   describe('of the state', () => {
-    for (const [title, isDurable, given, before, after] of [
-      ['rises with the feature level on a durable server', true, undefined, 183, 348],
-      ['stays on a server in memory', false, undefined, 183, 183],
-      ['stays if it was given, even as the lower default', true, 183.5 * MIB, 183, 183],
-    ] as const)
+    for (const { title, isDurable, given, mib } of [
+      { title: 'is the capacity on a durable server', isDurable: true, given: undefined, mib: 348 },
+      { title: 'is lower on a server in memory', isDurable: false, given: undefined, mib: 183 },
+      {
+        title: 'stays if it was given, even as the lower default',
+        isDurable: true,
+        given: 183.5 * MIB,
+        mib: 183,
+      },
+    ])
       it(title, () => {
         start(750, isDurable, given);
-        expect(Math.floor(limit.account.stateBytesMax / MIB)).to.equal(before);
-        reachCapacityLevel();
-        expect(Math.floor(limit.account.stateBytesMax / MIB)).to.equal(after);
+        expect(Math.floor(limit.account.stateBytesMax / MIB)).to.equal(mib);
       });
 
     it('stays within the capacity with the larger young generation of Node.js 24', () => {
-      const limitsMiB = [128, 4096].map((heapMiB) => {
-        start(heapMiB, true, undefined, 192);
-        return limit.account.stateBytesMax / MIB;
-      });
-      expect(limitsMiB).to.deep.equal([56, 1056]);
+      const limitsMiB = (isDurable: boolean) =>
+        [128, 4096].map((heapMiB) => {
+          start(heapMiB, isDurable, undefined, 192);
+          return Math.floor(limit.account.stateBytesMax / MIB);
+        });
+      expect(limitsMiB(true)).to.deep.equal([56, 2021]);
+      expect(limitsMiB(false)).to.deep.equal([28, 1056]);
     });
 
     it('leaves room for the default budgets, and names the smallest heap that fits a larger one', () => {
       const sampleWith = (heapMiB: number, budgetMiB: number) => {
         start(heapMiB);
         apply({ type: 'keepHistory', keys_bytes: budgetMiB * MIB });
-        reachCapacityLevel();
         return limit.sample;
       };
       expect(Math.floor(sampleWith(750, 64).spareBytes / MIB)).to.equal(110);

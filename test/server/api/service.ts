@@ -139,7 +139,7 @@ export function replicaOf(
   const limits = { callsMax: 100, charsMax: 1_000_000 };
   return {
     ...{ node, gate: node, state, trace, hooks: node, salt: '0000000000', disk: undefined },
-    linkTimes: { windowOf: () => 1 },
+    linkTimes: { isDistant: () => false },
     router: new LeaderRouter(node, node, { propose: notHere, readIndex: notHere }, systemClock, limits),
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),

@@ -3,7 +3,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import * as inBrowser from '../../../lab/playground/byteStrings.js';
 import { processHeap } from '../../../src/process/heap.js';
-import { BACKUP_LEVEL_MAX } from '../../../src/protocol/levels.js';
+import { BACKUP_LEVEL } from '../../../src/server/stateMachine/features.js';
 import { valueOfBytes } from '../../../src/protocol/valueInput.js';
 import {
   base64OfParts,
@@ -131,7 +131,7 @@ describe(`long values as attachments (seed ${SEED})`, function () {
         const state = newState();
         expect(attachValues(putOf(bytes))).to.satisfy(hasAttachments);
         expect(apply(state, forms[first](putOf(bytes)))).to.equal('applied:2');
-        for (const each of [state, load(chunksOf(state.frozenView(4_000, BACKUP_LEVEL_MAX)))]) {
+        for (const each of [state, load(chunksOf(state.frozenView(4_000, BACKUP_LEVEL)))]) {
           expect(apply(each, forms[second](putOf(Buffer.from(bytes).fill('x', 0, 3))))).to.equal('reused');
           expect(apply(each, withAuthor(forms[second](putOf(bytes)), author))).to.equal('applied:2');
         }
