@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { type Activity, BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
+import { type Activity, type Burst, BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
 import type { NameSpace } from '../../protocol/records.js';
@@ -9,6 +9,8 @@ import { useLive } from '../data/hooks.js';
 import { FilterField, focusTitle, Problem, StaleWarning } from '../data/parts.js';
 import { ActivityChart, type Row } from './activityChart.js';
 import { ChangeTable, latestWork } from './changeTable.js';
+import { findRevisions } from './rowRevisions.js';
+import { revertStore } from '../data/reverts.js';
 import { RevertPanel, type Target } from './revertPanel.js';
 import { filterForAuthor } from '../../revert/selection.js';
 import { withCluster } from '../store.js';
@@ -47,7 +49,7 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
               onInput={(note) => setFilter({ ...filter, by_note: note })}
             />
           </div>
-          <Changes prefix={prefix} filter={filter} onChoose={(row) => show(targetOf(row, prefix))} />
+          <Changes prefix={prefix} filter={filter} show={show} />
         </>
       ) : (
         <RevertPanel key={target.to} target={target} show={show} />
@@ -59,11 +61,11 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
 function Changes({
   prefix,
   filter,
-  onChoose,
+  show,
 }: {
   readonly prefix: string;
   readonly filter: Readonly<Record<'by' | 'by_note', string>>;
-  readonly onChoose: (row: Row) => void;
+  readonly show: (target: Target) => void;
 }): JSX.Element {
   const [limit, setLimit] = useState(BURSTS);
   const query = { prefix, by: filter.by.trim() || undefined, by_note: filter.by_note.trim() || undefined };
@@ -78,6 +80,8 @@ function Changes({
   const rows = all.flatMap((lines) => newestLines(lines, limit)).sort((a, b) => b.before - a.before);
   const isCut = rows.length < all.flat().length;
   const burstsOf = ({ of, parts }: Row): Row[] => parts.map((part) => ({ of, ...part, parts: [part] }));
+  const onChoose = (row: Row): void =>
+    show(targetOf(row, prefix, spaces.find(({ of }) => of === row.of)?.value?.bursts ?? []));
   const isLoading = spaces.some(({ value, problem }) => (value ?? problem) === undefined);
   return (
     <>
@@ -126,18 +130,21 @@ function HistoryEnd({
   ) : null;
 }
 
-/** The narrowest scope that covers the burst. */
-function targetOf(row: Row, filter: string): Target {
-  const { of, parts, names, folder, before } = row;
-  const kinds = new Set(parts.map(({ kind }) => kind).filter((kind) => kind !== 'attributes'));
+/** The changes of the row, in the narrowest scope that covers them. */
+function targetOf(row: Row, filter: string, bursts: readonly Burst[]): Target {
+  const { of, names, folder, before } = row;
   const isPrefix = names.length > 1 || isAttributesEntry(names.join());
   const prefix = filter.startsWith(folder) ? filter : folder;
-  return {
+  const scope = {
     of,
     name: isPrefix ? prefix : names.join(),
     isPrefix,
     isSuggested: true,
-    deletesNewer: kinds.size === 1 && kinds.has('created'),
+    deletesNewer: true,
+  };
+  return {
+    ...scope,
+    findRevisions: () => findRevisions(revertStore(), scope, row, bursts),
     to: before,
     event: lineText(of, row),
     author: filterForAuthor(row),

@@ -4,6 +4,8 @@ import { type AuthorFilter, filterText, isFiltering } from '../../protocol/autho
 import { escapedName } from '../../protocol/binaryNames.js';
 import { NOUNS } from '../../protocol/records.js';
 import type { Scope } from '../../revert/plan.js';
+import type { RevisionSet } from '../../revert/revisionSet.js';
+import { messageOf } from '../../util/errors.js';
 import { useAction } from '../data/hooks.js';
 import { focusTitle, Problem, Table } from '../data/parts.js';
 import { whole } from '../format.js';
@@ -16,8 +18,15 @@ const EVERYBODY: AuthorFilter = { by: undefined, byKind: undefined, byNote: unde
 export interface Target extends Scope {
   readonly to: number;
   readonly event: string;
-  /** Who has caused the event. The plan begins with only this author's changes. */
+  /** The revisions of the event. The plan begins with only these. */
+  readonly findRevisions: () => Promise<RevisionSet>;
+  /** Who has caused the event. */
   readonly author?: AuthorFilter | undefined;
+}
+
+/** What the user has chosen to revert: only the event, or else all changes since it began. */
+interface Choice extends Scope {
+  readonly isEventOnly: boolean;
 }
 
 /** The plan of a revert, the button that runs it, and then its result. */
@@ -28,23 +37,28 @@ export function RevertPanel({
   readonly target: Target;
   readonly show: (next: Target | null) => void;
 }): JSX.Element {
-  const [scope, setScope] = useState<Scope>({ ...target, ...target.author });
+  const [scope, setScope] = useState<Choice>({ ...target, ...target.author, isEventOnly: true });
   const [outcome, setOutcome] = useState<RevertRun>();
+  /** Why the revisions of the event were not found. */
+  const [problem, setProblem] = useState<string>();
   const [share, setShare] = useState(0);
   const { isRunning, run } = useAction();
   useEffect(() => {
     let isCurrent = true;
-    void runRevert({ ...scope, isDryRun: true, hasPreviews: true, allowsPartial: true }, target.to).then(
+    planChoice(scope, target).then(
       (plan) => isCurrent && setOutcome(plan),
+      (error: unknown) => isCurrent && setProblem(`Cannot plan: ${messageOf(error)}`),
     );
     return () => void (isCurrent = false);
   }, [scope]);
-  const replan = (changes: Partial<Scope>): void => {
+  const replan = (changes: Partial<Choice>): void => {
+    setProblem(undefined);
     setOutcome(undefined);
     setScope({ ...scope, ...changes });
   };
   const { from, hasChanges = false, request } = outcome ?? {};
   const isDone = request?.isDryRun === false;
+  const isIncomplete = problem !== undefined || outcome?.isComplete === false;
   const undo = outcome && undoOf(scope, outcome);
   const mayWrite = writablePath(scope.of, scope.name) === scope.name;
   const revert = async (reviewed: number): Promise<void> => {
@@ -52,7 +66,13 @@ export function RevertPanel({
     addEventListener('beforeunload', confirmLeaving);
     setOutcome(
       await runRevert(
-        { ...scope, isDryRun: false, allowsPartial: true, from: reviewed },
+        {
+          ...scope,
+          onlyRevisions: request?.onlyRevisions,
+          isDryRun: false,
+          allowsPartial: true,
+          from: reviewed,
+        },
         target.to,
         setShare,
       ),
@@ -63,18 +83,18 @@ export function RevertPanel({
   return (
     <>
       <p class="event">
-        {`Revert to revision ${target.to}, before: `}
+        {scope.isEventOnly ? 'Undo: ' : `Revert to revision ${target.to}, before: `}
         <bdi>{target.event}</bdi>
       </p>
       <Options scope={scope} author={target.author} isLocked={isRunning || isDone} replan={replan} />
-      <p class={outcome?.isComplete === false ? 'warning' : 'notice'} role="status">
-        {outcome === undefined
+      <p class={isIncomplete ? 'warning' : 'notice'} role="status">
+        {(outcome ?? problem) === undefined
           ? 'Planning…'
-          : from === undefined
+          : outcome?.from === undefined
             ? 'Nothing was changed.'
             : `${isDone ? 'Result' : 'Plan'}: ${outcome.summary}.`}
       </p>
-      <Problem text={outcome?.problem} />
+      <Problem text={problem ?? outcome?.problem} />
       {outcome?.warnings.map((text) => (
         <p key={text} class="warning">
           {text}
@@ -96,7 +116,7 @@ export function RevertPanel({
             Undo this revert
           </button>
         )}
-        {outcome?.isComplete === false && !isRunning && (
+        {isIncomplete && !isRunning && (
           <button type="button" onClick={() => replan({})}>
             Plan again
           </button>
@@ -129,17 +149,24 @@ export function RevertPanel({
   );
 }
 
+async function planChoice(choice: Choice, { to, findRevisions }: Target): Promise<RevertRun> {
+  const onlyRevisions = choice.isEventOnly ? await findRevisions() : undefined;
+  return runRevert({ ...choice, onlyRevisions, isDryRun: true, hasPreviews: true, allowsPartial: true }, to);
+}
+
 /** Selects the writes of the revert, and no others. Undefined if the run has written nothing. */
 function undoOf(scope: Scope, { written }: RevertRun): Target | undefined {
   const to = written.before;
   if (to === undefined) return undefined;
-  const selection = { ...EVERYBODY, author: undefined, onlyRevisions: written };
+  const findRevisions = (): Promise<RevisionSet> => Promise.resolve(written);
   return {
     ...scope,
-    ...selection,
+    ...EVERYBODY,
+    author: undefined,
+    findRevisions,
     deletesNewer: true,
     to,
-    event: 'the revert (only its own changes are undone)',
+    event: 'the revert',
   };
 }
 
@@ -149,12 +176,12 @@ function Options({
   isLocked,
   replan,
 }: {
-  readonly scope: Scope;
+  readonly scope: Choice;
   readonly author: AuthorFilter | undefined;
   readonly isLocked: boolean;
-  readonly replan: (changes: Partial<Scope>) => void;
+  readonly replan: (changes: Partial<Choice>) => void;
 }): JSX.Element {
-  const { of, name, isPrefix } = scope;
+  const { of, name, isPrefix, isEventOnly } = scope;
   const checkbox = (
     member: 'isPrefix' | 'deletesNewer' | 'overwritesExpiring',
     label: string,
@@ -182,7 +209,18 @@ function Options({
           onChange={({ currentTarget }) => replan({ name: currentTarget.value })}
         />
       </label>
-      {author !== undefined && (
+      <label>
+        <input
+          type="checkbox"
+          checked={isEventOnly}
+          disabled={isLocked}
+          onChange={({ currentTarget: { checked } }) =>
+            replan({ ...author, isEventOnly: checked, deletesNewer: checked })
+          }
+        />
+        Only this change
+      </label>
+      {author !== undefined && !isEventOnly && (
         <label>
           <input
             type="checkbox"
@@ -194,7 +232,7 @@ function Options({
         </label>
       )}
       {checkbox('isPrefix', 'Whole prefix')}
-      {checkbox('deletesNewer', `Delete newer ${of}`)}
+      {!isEventOnly && checkbox('deletesNewer', `Delete newer ${of}`)}
       {of === 'keys' && checkbox('overwritesExpiring', 'Overwrite keys that have become expiring')}
     </div>
   );
