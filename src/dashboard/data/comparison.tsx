@@ -5,7 +5,7 @@ import { messageOf } from '../../util/errors.js';
 import { bytes } from '../../util/format.js';
 import { readRecord } from './calls.js';
 import { listHashes, readText, TEXT_BYTES_MAX } from './fileContent.js';
-import { Problem } from './parts.js';
+import { focusOnMount, Problem } from './parts.js';
 import type { Place } from './place.js';
 
 /** The comparison blocks the page, and takes quadratic time for texts that have little in common. */
@@ -32,7 +32,7 @@ export function Comparison({
   }, []);
   return (
     <>
-      <h3>{`Changes from revision ${older} to revision ${newer}`}</h3>
+      <h3 tabIndex={-1} ref={focusOnMount}>{`Changes from revision ${older} to revision ${newer}`}</h3>
       <Problem text={problem} />
       {lines?.length === 0 && <p class="muted">The two versions have the same text.</p>}
       {lines !== undefined && lines.length > 0 && (

@@ -67,7 +67,7 @@ function LockRow({
     <tr>
       <th scope="row">
         <KeyLink name={holder?.key ?? name} text={name} />
-        <div class="muted">{queued === undefined ? 'key with a time to live' : 'etcd lock or election'}</div>
+        <div class="muted">{queued === undefined ? 'key with a time to live' : 'lock or election'}</div>
       </th>
       <td data-label="Holder">{holder && client(holder)}</td>
       <td data-label="Waiters">

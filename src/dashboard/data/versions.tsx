@@ -7,7 +7,7 @@ import { readRecord } from './calls.js';
 import { Comparison } from './comparison.js';
 import { listHashes, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
-import { AuthorCell, Problem } from './parts.js';
+import { AuthorCell, Problem, Table } from './parts.js';
 import { goTo, type Place } from './place.js';
 import { restoreName } from './reverts.js';
 import { withCluster } from '../store.js';
@@ -59,55 +59,41 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
   );
   return (
     <>
-      <h3 id="versions-title">Versions</h3>
+      <h3>Versions</h3>
       <Problem text={problem} />
-      <div class="scroll">
-        <table class="versions" aria-labelledby="versions-title">
-          <thead>
-            <tr>
-              {[
-                'Revision',
-                'Time',
-                'Author',
-                of === 'files' ? 'Hash list' : 'Value',
-                'Compare',
-                'Actions',
-              ].map((title) => (
-                <th key={title} scope="col">
-                  {title}
-                </th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {list.versions.map((version) => (
-              <tr key={version.revision}>
-                <th scope="row">{version.revision}</th>
-                <td>{version.time === undefined ? '–' : new Date(version.time).toLocaleString()}</td>
-                <AuthorCell {...version} />
-                <td class={of === 'keys' ? 'summary value' : 'summary'}>{version.summary}</td>
-                <td>
-                  {!version.isDeleted && (
-                    <input
-                      type="checkbox"
-                      aria-label={`Compare revision ${version.revision}`}
-                      checked={compared.includes(version.revision)}
-                      onChange={() => toggle(version.revision)}
-                    />
-                  )}
-                </td>
-                <td>
-                  {!version.isDeleted && button('Download', version, download)}
-                  {mayWrite &&
-                    !version.isDeleted &&
-                    version.revision !== current &&
-                    button(version === lastLive ? 'Undelete' : 'Restore', version, restore)}
-                </td>
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table
+        label="Versions"
+        columns={['Revision', 'Time', 'Author', of === 'files' ? 'Hash list' : 'Value', 'Compare', 'Actions']}
+        empty={undefined}
+      >
+        {list.versions.map((version) => (
+          <tr key={version.revision}>
+            <th scope="row" class="revision">
+              {version.revision}
+            </th>
+            <td class="time">{version.time === undefined ? '–' : new Date(version.time).toLocaleString()}</td>
+            <AuthorCell {...version} />
+            <td class={of === 'keys' ? 'summary value' : 'summary'}>{version.summary}</td>
+            <td data-label={version.isDeleted ? undefined : 'Compare'}>
+              {!version.isDeleted && (
+                <input
+                  type="checkbox"
+                  aria-label={`Compare revision ${version.revision}`}
+                  checked={compared.includes(version.revision)}
+                  onChange={() => toggle(version.revision)}
+                />
+              )}
+            </td>
+            <td class="actions">
+              {!version.isDeleted && button('Download', version, download)}
+              {mayWrite &&
+                !version.isDeleted &&
+                version.revision !== current &&
+                button(version === lastLive ? 'Undelete' : 'Restore', version, restore)}
+            </td>
+          </tr>
+        ))}
+      </Table>
       <div class="toolbar">
         {before !== undefined && (
           <button type="button" onClick={() => setBefore(undefined)}>
