@@ -1,5 +1,8 @@
+import { bytesToHex, randomBytes } from '@noble/hashes/utils.js';
 import { noteHeaders } from '../../protocol/authors.js';
+import { errorTable } from '../../protocol/errors.js';
 import type { NamedRecord, NameSpace, Records, Step, TransactionOutcome } from '../../protocol/records.js';
+import { messageOf } from '../../util/errors.js';
 import { request } from '../request.js';
 
 /** The server has answered with an error. */
@@ -9,6 +12,16 @@ export class CallError extends Error {
     message: string,
   ) {
     super(message);
+  }
+}
+
+/** Thrown when a write has neither been confirmed nor refused. */
+export class UnknownOutcomeError extends Error {
+  constructor(cause: unknown) {
+    super(
+      `The outcome is unknown (${messageOf(cause)}). The change may have been made, and it is safe to try again.`,
+      { cause },
+    );
   }
 }
 
@@ -23,8 +36,8 @@ export async function call(path: string, options?: RequestInit): Promise<Respons
   throw new CallError(reply.status, isText ? (await reply.text()).trim() : `HTTP status ${reply.status}`);
 }
 
-export async function postJson<Result>(path: string, body: object, note?: string): Promise<Result> {
-  const headers = { 'Content-Type': 'application/json', ...noteHeaders(note) };
+export async function postJson<Result>(path: string, body: object, moreHeaders?: object): Promise<Result> {
+  const headers = { 'Content-Type': 'application/json', ...moreHeaders };
   return (await (await call(path, { method: 'POST', headers, body: JSON.stringify(body) })).json()) as Result;
 }
 
@@ -35,10 +48,27 @@ export async function readRecord(of: NameSpace, name: string, at?: number): Prom
   return record;
 }
 
-/** Repeating a step whose outcome is unknown is safe: if the first attempt took effect, the condition fails. */
-export function transact(
-  step: Step & { readonly ifRevision: number },
+/**
+ * Every step must have a condition, which makes it safe to try again. The request id is for the browser, which sends a
+ * request again by itself if its connection breaks, and would then report a conflict with the first attempt.
+ * @throws CallError, UnknownOutcomeError
+ */
+export async function transact(
+  steps: readonly Step[],
   epoch?: number,
+  note?: string,
 ): Promise<TransactionOutcome> {
-  return postJson('../transactions', { steps: [step], epoch });
+  const headers = { 'Idempotency-Key': bytesToHex(randomBytes(16)), ...noteHeaders(note) };
+  try {
+    return await postJson('../transactions', { steps, epoch }, headers);
+  } catch (error) {
+    throw isRefusal(error) ? error : new UnknownOutcomeError(error);
+  }
+}
+
+/** Whether the error proves that a write had no effect. The error page of a proxy does not. */
+function isRefusal(error: unknown): boolean {
+  if (!(error instanceof CallError)) return false;
+  const kinds = Object.values(errorTable).filter(({ word }) => error.message.startsWith(`${word}:`));
+  return kinds.length === 0 ? error.status < 500 : kinds.every(({ outcome }) => outcome === 'notDone');
 }

@@ -10,7 +10,7 @@ import { Editor } from './editor.js';
 import { FolderView } from './folderView.js';
 import { useAction } from './hooks.js';
 import { focusTitle, StaleWarning, Problem } from './parts.js';
-import { hrefOf, notice, type Place, goTo } from './place.js';
+import { type Deletion, hrefOf, notice, type Place, goTo } from './place.js';
 import { RecordView } from './recordView.js';
 import { restoreName } from './reverts.js';
 
@@ -71,8 +71,8 @@ export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
   );
 }
 
-async function undelete(place: Place): Promise<void> {
-  await restoreName(place);
+async function undelete({ place, revision }: Deletion): Promise<void> {
+  await restoreName(place, revision - 1, revision);
   goTo(place, `Restored ${escapedName(place.path)}.`);
 }
 

@@ -1,34 +1,35 @@
 // The unsaved edits of this tab, and how they are written.
 import { signal } from '@preact/signals';
 import { stepOnKey } from '../../protocol/binaryNames.js';
-import type { JsonValue } from '../../protocol/command.js';
 import {
   TTL_MS_MAX,
   TTL_MS_MIN,
+  type FileRecord,
+  type KeyRecord,
   type NamedRecord,
   type NameSpace,
   type TransactionOutcome,
-  type KeyStep,
 } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
+import { bytes } from '../../util/format.js';
 import { transact } from './calls.js';
-import { listHashes, exists, readText, storeContent } from './fileContent.js';
+import { type EditedText, editedText, storedJson, storedText } from './editedText.js';
+import { listHashes, exists, readText, storeContent, TEXT_BYTES_MAX } from './fileContent.js';
 import { hrefOf, type Place } from './place.js';
 
-export interface Draft {
+export interface Draft extends EditedText {
   readonly name: string;
   /** The revision that the edit is based on; 0 for a name that must not exist. */
   readonly revision: number;
   /** Keys use `json` or `text`, and files `text` or `upload`. */
   readonly format: 'json' | 'text' | 'upload';
-  readonly text: string;
-  /** A text area turns CRLF into LF, so saving a file restores it. */
-  readonly hasCrlf?: boolean;
+  /** Why the file cannot be edited as text, and can only be replaced. */
+  readonly whyNotText?: string;
   readonly upload?: File | undefined;
   /** The time to live in seconds, as typed; empty for a key that does not expire. */
   readonly ttl: string;
-  /** The key's lease and encoding, which an edit keeps. */
-  readonly kept?: Pick<KeyStep, 'lease' | 'encoding'>;
+  /** The key's lease, which an edit keeps. */
+  readonly lease?: string | undefined;
   /** The record that made the last save fail. */
   readonly conflict?: NamedRecord | undefined;
   readonly isChanged?: boolean;
@@ -52,26 +53,36 @@ export function setDraft(place: Place, draft: Draft | undefined): void {
 }
 
 export function emptyDraft(of: NameSpace, name: string): Draft {
-  return { name, revision: 0, format: of === 'keys' ? 'json' : 'upload', text: '', ttl: '' };
+  return { name, revision: 0, format: of === 'keys' ? 'text' : 'upload', text: '', ttl: '' };
 }
 
+/** @throws Error if the editor cannot show the value of a key */
 export async function draftOf(of: NameSpace, record: NamedRecord): Promise<Draft> {
   const draft = { ...emptyDraft(of, record.name), revision: record.revision };
-  if ('value' in record) {
-    const { value, ttl_ms: ttlMs, lease, encoding } = record;
-    const kept = { ...(lease !== undefined && { lease }), ...(encoding && { encoding }) };
-    const ttl = ttlMs === undefined ? '' : String(ttlMs / 1000);
-    return typeof value === 'string' && !value.includes('\r')
-      ? { ...draft, ttl, kept, format: 'text', text: value }
-      : { ...draft, ttl, kept, text: JSON.stringify(value, null, 2) };
+  if ('removed' in record || !exists(record)) return draft;
+  try {
+    return { ...draft, ...('value' in record ? keyFields(record) : await fileFields(record)) };
+  } catch (error) {
+    if (of === 'files') return { ...draft, whyNotText: messageOf(error) };
+    throw new Error(`${messageOf(error)}. To replace the value, use surfstore kv set with --file`, {
+      cause: error,
+    });
   }
-  const hashes = 'hashlist' in record && exists(record) ? listHashes(record.hashlist) : null;
-  // A file whose blocks are lost can still be replaced.
-  const text = hashes && (await readText(hashes).catch(() => null));
-  if (text === null) return draft;
-  const hasCrlf = text.includes('\r');
-  const hasMixedLineEnds = hasCrlf && /[\r\n]/.test(text.replaceAll('\r\n', ''));
-  return hasMixedLineEnds ? draft : { ...draft, format: 'text', text: text.replaceAll('\r', ''), hasCrlf };
+}
+
+function keyFields({ value, encoding, lease, ttl_ms: ttlMs }: KeyRecord): Partial<Draft> {
+  if (encoding !== undefined) throw new Error('the value is not UTF-8 text');
+  const expiry = { lease, ttl: ttlMs === undefined ? '' : String(ttlMs / 1000) };
+  return typeof value === 'string'
+    ? { ...expiry, ...editedText(value) }
+    : { ...expiry, format: 'json', text: JSON.stringify(value, null, 2) };
+}
+
+async function fileFields({ hashlist }: FileRecord): Promise<Partial<Draft>> {
+  const hashes = listHashes(hashlist);
+  const text = hashes && (await readText(hashes));
+  if (text === null) throw new Error(`it is not UTF-8 text of at most ${bytes(TEXT_BYTES_MAX)}`);
+  return { format: 'text', ...editedText(text) };
 }
 
 /** Writes the draft if its name still has the draft's revision. */
@@ -80,39 +91,22 @@ export async function writeDraft(
   draft: Draft,
   progress: (share: number) => void,
 ): Promise<TransactionOutcome> {
-  const { name, revision: ifRevision, format, text, hasCrlf, upload } = draft;
+  const { name, revision: ifRevision, format, text, lease, upload } = draft;
   if (name === '' || (ifRevision === 0 && of === 'files' && name.endsWith('/')))
     throw new Error('enter a name, such as folder/name');
   if (of === 'keys')
-    return transact({
-      ...stepOnKey(name),
-      ifRevision,
-      value: format === 'json' ? valueIn(text) : text,
-      ...draft.kept,
-      ...ttlIn(draft.ttl),
-    });
-  const content =
-    format === 'upload' ? upload : new Blob([hasCrlf === true ? text.replaceAll('\n', '\r\n') : text]);
+    return transact([
+      {
+        ...stepOnKey(name),
+        ifRevision,
+        value: format === 'json' ? storedJson(text) : storedText(draft),
+        ...(lease === undefined ? ttlIn(draft.ttl) : { lease }),
+      },
+    ]);
+  const content = format === 'upload' ? upload : new Blob([storedText(draft)]);
   if (content === undefined) throw new Error('choose a file to upload');
   const { hashlist, epoch } = await storeContent(content, progress);
-  return transact({ file: name, ifRevision, hashlist }, epoch);
-}
-
-function valueIn(text: string): JsonValue {
-  try {
-    return JSON.parse(text, (_name, value: unknown) => {
-      // `JSON.stringify` would send it as null.
-      if (value === Infinity || value === -Infinity) throw new Error('a number is too large');
-      return value;
-    }) as JsonValue;
-  } catch (error) {
-    throw new Error(
-      `the value is not valid JSON (${messageOf(error)}). Correct it, or choose Text to store a string`,
-      {
-        cause: error,
-      },
-    );
-  }
+  return transact([{ file: name, ifRevision, hashlist }], epoch);
 }
 
 function ttlIn(seconds: string): { readonly ttl_ms?: number } {

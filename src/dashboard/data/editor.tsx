@@ -10,13 +10,13 @@ import { useAction } from './hooks.js';
 import { focusOnMount, focusTitle, Problem } from './parts.js';
 import { goTo, hrefOf, type Place } from './place.js';
 
-const formats = { keys: ['json', 'text'], files: ['upload', 'text'] } as const;
+const formats = { keys: ['text', 'json'], files: ['upload', 'text'] } as const;
 const formatNames = { json: 'JSON', text: 'Text', upload: 'Upload' } as const;
 
 /** The form that creates or changes a file or key. It never writes over a revision that the user has not seen. */
 export function Editor({ place, draft }: { readonly place: Place; readonly draft: Draft }): JSX.Element {
   const { of } = place;
-  const { name, format, conflict } = draft;
+  const { name, format, conflict, whyNotText, lease } = draft;
   const isNew = place.view === 'new';
   const { isRunning, problem, run } = useAction();
   const [progress, setProgress] = useState<number | null>(null);
@@ -83,19 +83,23 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
           />
         </label>
       )}
-      <div class="toolbar" role="radiogroup" aria-label="Format">
-        {formats[of].map((each) => (
-          <label key={each}>
-            <input
-              type="radio"
-              name="format"
-              checked={format === each}
-              onChange={() => change({ format: each })}
-            />
-            {formatNames[each]}
-          </label>
-        ))}
-      </div>
+      {whyNotText !== undefined ? (
+        <p class="warning">{`This file can be replaced, but not edited: ${whyNotText}.`}</p>
+      ) : (
+        <div class="toolbar" role="radiogroup" aria-label="Format">
+          {formats[of].map((each) => (
+            <label key={each}>
+              <input
+                type="radio"
+                name="format"
+                checked={format === each}
+                onChange={() => change({ format: each })}
+              />
+              {formatNames[each]}
+            </label>
+          ))}
+        </div>
+      )}
       {format === 'upload' ? (
         <label class="field">
           File to upload
@@ -103,8 +107,9 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
             type="file"
             onChange={({ currentTarget }) => {
               const upload = currentTarget.files?.[0];
-              const needsName = isNew && folderOf(name) === name;
-              change({ upload, name: needsName ? name + (upload?.name ?? '') : name });
+              const folder = folderOf(name);
+              const isAutomatic = isNew && [folder, folder + (draft.upload?.name ?? '')].includes(name);
+              change({ upload, name: isAutomatic ? folder + (upload?.name ?? '') : name });
             }}
             ref={(input) => showUpload(input, draft.upload)}
           />
@@ -123,13 +128,19 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
           />
         </label>
       )}
-      {of === 'keys' && (
+      {format === 'text' && draft.hasCrlf === true && (
+        <p class="muted">Lines are saved with CRLF, as before.</p>
+      )}
+      {format === 'text' && draft.hasBom === true && <p class="muted">The byte order mark is kept.</p>}
+      {lease !== undefined && <p class="muted">{`The key stays attached to lease ${lease}.`}</p>}
+      {of === 'keys' && lease === undefined && (
         <label class="field ttl">
           Time to live, in seconds
           <input
             type="text"
             inputMode="decimal"
             placeholder="never expires"
+            readOnly={isRunning}
             value={draft.ttl}
             onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
           />

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../util/errors.js';
 import { isLimited } from '../permissions.js';
 import { ownSample, stream } from '../store.js';
-import { call } from './calls.js';
+import { call, UnknownOutcomeError } from './calls.js';
 
 /** Limits the traffic for a large value: the next refresh waits 1 ms for this many characters. */
 const CHARS_PER_MS = 1_000;
@@ -80,7 +80,9 @@ export function useAction(): Action {
     setRunning(true);
     setProblem(null);
     void work()
-      .catch((error: unknown) => setProblem(`${failure}: ${messageOf(error)}`))
+      .catch((error: unknown) =>
+        setProblem(error instanceof UnknownOutcomeError ? error.message : `${failure}: ${messageOf(error)}`),
+      )
       .finally(() => {
         isStarted.current = false;
         setRunning(false);

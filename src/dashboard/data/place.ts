@@ -17,11 +17,17 @@ export const place = signal(placeIn(location.hash));
 /** A page beside the data browser, with the initial text of its filter. */
 export const page = signal(pageIn(location.hash));
 
-/** The confirmation of the last write, the link of the place that shows it, and the name that it can undelete. */
+/** A name, and the revision at which this page has deleted it. */
+export interface Deletion {
+  readonly place: Place;
+  readonly revision: number;
+}
+
+/** The confirmation of the last write, the link of the place that shows it, and the deletion that it can undo. */
 export const notice = signal<{
   readonly href: string;
   readonly text: string;
-  readonly deleted: Place | undefined;
+  readonly deleted: Deletion | undefined;
 } | null>(null);
 
 addEventListener('hashchange', () => {
@@ -36,7 +42,7 @@ export function hrefOf({ of, view, path }: Place): string {
 }
 
 /** Goes to a place after a write, and confirms the write there. */
-export function goTo(next: Place, text: string, deleted?: Place): void {
+export function goTo(next: Place, text: string, deleted?: Deletion): void {
   notice.value = { href: hrefOf(next), text, deleted };
   location.hash = hrefOf(next);
 }

@@ -106,8 +106,8 @@ function Actions({
   };
   const remove = async (ifRevision: number): Promise<void> => {
     const named = of === 'files' ? { file: name } : stepOnKey(name);
-    const { applied } = await transact({ ...named, ifRevision, delete: true }).finally(stopAsking);
-    if (!applied)
+    const outcome = await transact([{ ...named, ifRevision, delete: true }]).finally(stopAsking);
+    if (!outcome.applied)
       throw new Error(`another client has changed this ${NOUNS[of]}. Review it before you delete it`);
     const { client } = revertStore();
     const history = await client.getHistory().catch(() => undefined);
@@ -115,7 +115,7 @@ function Actions({
     goTo(
       { of, view: 'folder', path: folderOf(name) },
       `Deleted ${escapedName(name)}.`,
-      canUndo ? place : undefined,
+      canUndo ? { place, revision: outcome.revision } : undefined,
     );
   };
   const download = async (blocks: readonly string[]): Promise<void> => {

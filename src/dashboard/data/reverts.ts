@@ -4,7 +4,7 @@ import { classifyRefusal } from '../../protocol/errors.js';
 import { hashListOf } from '../../protocol/hashLists.js';
 import { Reverter } from '../../revert/reverter.js';
 import { RevertError, type RevertStore } from '../../revert/store.js';
-import { CallError, postJson } from './calls.js';
+import { CallError, postJson, transact } from './calls.js';
 import { listHashes, readBlock, storeContent } from './fileContent.js';
 import type { Place } from './place.js';
 import { RevisionSet } from '../../revert/revisionSet.js';
@@ -21,7 +21,7 @@ export const revertStore = (note?: string, written = new RevisionSet()): RevertS
     getRecords: (names) => postJson('../records', names),
     getHistory: () => postJson('../history', {}),
     holdHistory: (query) => postJson('../history/hold', query),
-    transact: (steps, { epoch }) => postJson('../transactions', { steps, epoch }, note),
+    transact: (steps, { epoch }) => transact(steps, epoch, note),
   }),
   async *read({ hashlist }) {
     const hashes = listHashes(hashlist);
@@ -48,15 +48,15 @@ export const revertStore = (note?: string, written = new RevisionSet()): RevertS
 });
 
 /**
- * Restores one name to a revision, or else to its last version before a deletion.
+ * Restores one name to a revision.
  * @param from the revision that the name must still have; 0 if the name does not exist
  * @throws Error with the reason if it was not restored
  */
-export async function restoreName({ of, path: name }: Place, to?: number, from = 0): Promise<void> {
+export async function restoreName({ of, path: name }: Place, to: number, from: number): Promise<void> {
   const failures: string[] = [];
   const ignore = (): void => undefined;
   const reverter = new Reverter(
-    revertStore(to === undefined ? 'undelete' : revertNote(to)),
+    revertStore(revertNote(to)),
     { of, name, isPrefix: false, deletesNewer: false, isDryRun: false, ...(from > 0 && { from }) },
     {
       planned: ignore,
@@ -65,6 +65,6 @@ export async function restoreName({ of, path: name }: Place, to?: number, from =
       failure: (_name, reason) => void failures.push(reason),
     },
   );
-  await (to === undefined ? reverter.undelete() : reverter.revert(to));
+  await reverter.revert(to);
   if (failures.length > 0) throw new Error(failures.join('; '));
 }
