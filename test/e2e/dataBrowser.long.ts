@@ -80,6 +80,21 @@ describe('the data browser of the dashboard', function () {
     return { name: saved.suggestedFilename(), content: readFileSync(await saved.path()) };
   }
 
+  const keepHistory = (): Promise<unknown> =>
+    fetch(`${origin}/history/keep`, {
+      method: 'POST',
+      headers: { Authorization: `Bearer ${PEER}`, 'Content-Type': 'application/json' },
+      body: JSON.stringify({ files_bytes: 1_000_000, keys_bytes: 1_000_000 }),
+    });
+  async function edit(of: NameSpace, name: string): Promise<void> {
+    await open(`${of}?name=${name}`);
+    await button('Edit').click();
+  }
+  async function save(): Promise<void> {
+    await button('Save').click();
+    await sees('Saved as revision');
+  }
+
   it('shows an in-memory cluster without adding to its log', async () => {
     const put = (key: string): Promise<string> =>
       send('POST', `/keys/${key}`, { type: 'PUT', value: ['cat'] });
@@ -140,6 +155,7 @@ describe('the data browser of the dashboard', function () {
     await field('Name').fill('locks/report');
     await field('Value').fill('{holder}');
     await field('Time to live').fill('0');
+    await page.getByLabel('JSON').check();
     await button('Save').click();
     await sees('the value is not valid JSON');
     await page.getByLabel('Text', { exact: true }).check();
@@ -238,6 +254,95 @@ describe('the data browser of the dashboard', function () {
       expect(await stored('files', 'notes.txt')).to.deep.include({ hashlist: [keyOf(Buffer.from(saved))] });
     }
     await sees('This file is empty.');
+  });
+
+  it('stores a new key as typed, and refuses JSON that would change', async () => {
+    const value = '{"id": 1234567890123456789, "price": 1.10}';
+    await open('keys?new=exact/');
+    await field('Name').fill('exact/order');
+    await field('Value').fill(value);
+    await save();
+    expect(await stored('keys', 'exact/order')).to.include({ value });
+    await button('Edit').click();
+    await page.getByLabel('JSON').check();
+    await field('Value').fill('[1.10]');
+    await button('Save').click();
+    await sees('[1.10] would be stored as [1.1]');
+    await button('Cancel').click();
+  });
+
+  it('keeps the line ends, the byte order mark and the lease of an edited key', async () => {
+    const { id: lease } = JSON.parse(await send('POST', '/leases/grant', { ttl_ms: 600_000 })) as {
+      id: string;
+    };
+    await write({ key: 'exact/crlf', value: '\ufeffa\r\nb', lease });
+    await edit('keys', 'exact/crlf');
+    expect(await field('Value').inputValue()).to.equal('a\nb');
+    expect(await field('Time to live').count()).to.equal(0);
+    await field('Value').fill('a\nc');
+    await save();
+    expect(await stored('keys', 'exact/crlf')).to.include({ value: '\ufeffa\r\nc', lease });
+  });
+
+  it('says why it cannot edit a key that is not UTF-8', async () => {
+    await write({ key: 'exact/bytes', value: '/w==', encoding: 'base64' });
+    await edit('keys', 'exact/bytes');
+    await sees('Cannot edit: the value is not UTF-8 text');
+    expect(await field('Value').count()).to.equal(0);
+  });
+
+  it('offers only to replace a file with mixed line ends', async () => {
+    await send('PUT', '/files/exact/mixed', Buffer.from('a\r\nb\n'));
+    await edit('files', 'exact/mixed');
+    await sees('the text has mixed line ends');
+    expect(await page.getByRole('radio').count()).to.equal(0);
+    await page.getByLabel('File to upload').setInputFiles(temporaryFile('other', 'c'));
+    await save();
+    expect(await send('GET', '/files/exact/mixed')).to.equal('c');
+  });
+
+  it('names a new file after the last chosen file, unless a name was typed', async () => {
+    const choose = (name: string): Promise<void> =>
+      page.getByLabel('File to upload').setInputFiles(temporaryFile(name, name));
+    await open('files?new=chosen/');
+    await choose('first');
+    await choose('second');
+    expect(await field('Name').inputValue()).to.equal('chosen/second');
+    await field('Name').fill('chosen/typed');
+    await choose('third');
+    await save();
+    expect(await send('GET', '/files/chosen/typed')).to.equal('third');
+  });
+
+  it('says that the outcome of a save is unknown, unless the server has refused it', async () => {
+    await write({ key: 'unanswered', value: 'old' });
+    await edit('keys', 'unanswered');
+    await field('Value').fill('new');
+    for (const { status, body, text } of [
+      { status: 503, body: 'timedOut: no majority', text: 'The outcome is unknown (timedOut' },
+      { status: 503, body: 'noLeader: no majority', text: 'Cannot save: noLeader' },
+      { status: 504, body: 'Gateway Timeout', text: 'The outcome is unknown (Gateway' },
+    ]) {
+      await page.route(
+        '**/transactions',
+        (route) => route.fulfill({ status, body, contentType: 'text/plain' }),
+        { times: 1 },
+      );
+      await button('Save').click();
+      await sees(text);
+    }
+    await page.route('**/transactions', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await button('Save').click();
+    await sees('The outcome is unknown (the server does not answer)');
+    expect(await stored('keys', 'unanswered')).to.include({ value: 'new' });
+    await button('Cancel').click();
+  });
+
+  it('confirms a save that the browser has sent twice', async () => {
+    await write({ key: 'resent', value: 'old' });
+    await edit('keys', 'resent');
+    await page.route('**/transactions', (route) => route.fetch().then(() => route.continue()), { times: 1 });
+    await save();
   });
 
   it('explains why a file cannot be downloaded', async () => {
@@ -350,7 +455,7 @@ describe('the data browser of the dashboard', function () {
     await typeInto('Value', '2');
     await activate(button('Save'));
     await sees('Saved as revision');
-    expect(await stored('keys', 'typed/k')).to.include({ value: 42 });
+    expect(await stored('keys', 'typed/k')).to.include({ value: '42' });
     await activate(button('Delete'));
     await button('Delete key').waitFor();
     await page.keyboard.press('Shift+Tab');
@@ -398,11 +503,7 @@ describe('the data browser of the dashboard', function () {
       ['keys', '/values/'],
     ] as const)
       it(`lets ${who} download, restore and undelete versions of ${of}`, async () => {
-        await fetch(`${origin}/history/keep`, {
-          method: 'POST',
-          headers: { Authorization: `Bearer ${PEER}`, 'Content-Type': 'application/json' },
-          body: JSON.stringify({ [`${of}_bytes`]: 1_000_000 }),
-        });
+        await keepHistory();
         const name = `app-a/${who}.txt`;
         for (const text of ['first draft', 'second draft']) await send('PUT', root + name, Buffer.from(text));
         const tab = await openAs(token);
@@ -439,6 +540,7 @@ describe('the data browser of the dashboard', function () {
     await choice.waitFor();
     expect(await axeProblems(tab)).to.deep.equal([]);
     await choice.click();
+    await tab.getByRole('checkbox', { name: 'Only this change' }).uncheck();
     await tab.getByRole('checkbox', { name: 'Only the changes of' }).uncheck();
     await sees(MARKUP, tab);
     expect(await axeProblems(tab)).to.deep.equal([]);
@@ -532,6 +634,59 @@ describe('the data browser of the dashboard', function () {
     expect(await send('GET', '/files/compared')).to.include(MARKUP);
   });
 
+  it('reverts only the changes of a row, and not the later ones of its author', async () => {
+    await keepHistory();
+    const asApp = (key: string): Promise<unknown> =>
+      fetch(`${origin}/values/${key}`, {
+        method: 'PUT',
+        headers: { Authorization: `Bearer ${LIMITED}` },
+        body: 'theirs',
+      });
+    await write({ key: 'app-a/row/a', value: 1 });
+    await asApp('app-a/row/between');
+    await write({ key: 'app-a/row/b', value: 1 });
+    await open('history?filter=app-a/row/');
+    await button('Plan a revert: 2 keys created under app-a/row/').click();
+    await sees('Plan: ');
+    await write({ key: 'app-a/row/later', value: 1 });
+    await page.getByLabel('Prefix of keys').fill('app-a/');
+    await page.getByLabel('Prefix of keys').blur();
+    await button('Revert').click();
+    await sees('Result: ');
+    expect(await page.getByRole('status').last().textContent()).to.equal('Result: 0 restored, 2 deleted.');
+    for (const name of ['between', 'later'])
+      expect(await stored('keys', `app-a/row/${name}`)).to.have.property('value');
+  });
+
+  it("undoes its own deletion, and not another client's", async () => {
+    await keepHistory();
+    await write({ key: 'undone', value: 'mine' });
+    await open('keys?name=undone');
+    for (const name of ['Delete', 'Delete key']) await button(name).click();
+    await sees('Deleted undone.');
+    await write({ key: 'undone', value: 'theirs' });
+    await button('Undo').click();
+    await sees('Cannot undo');
+    await write({ key: 'undone', delete: true });
+    await button('Undo').click();
+    await sees('Restored undone.');
+    expect(await stored('keys', 'undone')).to.include({ value: 'mine' });
+  });
+
+  it('shows the buttons of the versions on a narrow screen', async () => {
+    await keepHistory();
+    for (const letter of 'ab') await write({ key: 'narrow', value: letter.repeat(200) });
+    const tab = await openAs(WRITER);
+    await open('keys?name=narrow', tab);
+    for (const width of [360, 920]) {
+      await tab.setViewportSize({ width, height: 720 });
+      const box = await button(/^Restore revision/, tab).boundingBox();
+      expect(box && box.x + box.width).to.be.below(width);
+      expect(await tab.evaluate('document.documentElement.scrollWidth')).to.be.at.most(width);
+    }
+    await tab.context().close();
+  });
+
   it('lists deleted keys on request', async () => {
     await write({ key: 'listed/a', value: 1 }, { key: 'listed/b', value: 1 });
     await write({ key: 'listed/a', delete: true });
@@ -552,7 +707,10 @@ describe('the data browser of the dashboard', function () {
     await write({ key: 'app-a/lock', value: [MARKUP], ttl_ms: 600_000 });
     await open('leases');
     await sees(MARKUP);
-    const cells = await page.getByRole('row', { name: 'etcd lock' }).getByRole('cell').allTextContents();
+    const cells = await page
+      .getByRole('row', { name: /^queue\/? lock or election/ })
+      .getByRole('cell')
+      .allTextContents();
     expect(cells.map((text) => /lease (\d+) expires in/.exec(text)?.[1])).to.deep.equal([holder, waiter]);
     expect(await axeProblems(page)).to.deep.equal([]);
     const tab = await openAs(LIMITED);
