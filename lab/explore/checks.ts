@@ -177,7 +177,7 @@ export class Checks {
    * election earlier than Leader Completeness would.
    */
   private checkVoters({ index, term }: Entry, watched: readonly WatchedServer[]): void {
-    const voters = watched.filter(({ id, directory, durableLog }) => {
+    const voters = watched.filter(({ directory, durableLog }) => {
       const [, generation = 0] = numbersIn(directory ?? '');
       return generation === 0 && durableLog[index - 1]?.term === term;
     });

@@ -88,7 +88,7 @@ export function isDiskless({ configuration }: ClusterSummary, { disk }: Sample):
 export function mayVote(cluster: ClusterSummary, sample: Sample): boolean {
   const { id, isLearner, isJoining } = sample;
   const hasSlot = cluster.voters.includes(id) && !membersIn(cluster, 'vacant').includes(id);
-  return hasSlot && !isLearner && isJoining !== true && !isDiskless(cluster, sample);
+  return hasSlot && !isLearner && !isJoining && !isDiskless(cluster, sample);
 }
 
 export function hearEachOther(one: Sample, other: Sample): boolean {

@@ -5,6 +5,7 @@ import type { Transport } from '../../../src/driver/transport.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { LEVEL } from '../../../src/protocol/levels.js';
 import { HISTORY_BYTES } from '../../../src/protocol/history.js';
+import type { KeyRecord } from '../../../src/protocol/records.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { Sender } from '../../../src/raft/types.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
@@ -163,7 +164,7 @@ describe('the first entry of a term', () => {
       const { state, budgets } = leader;
       expect([state.level.current, ...budgets]).to.deep.equal([LEVEL, bytes, bytes]);
       const versions = [5, 6].map((revision) => versionAt(state, 'keys', 'k', revision).record());
-      expect(versions.map((version) => version.value)).to.deep.equal([1, 2]);
+      expect(versions.map((version) => (version as KeyRecord).value)).to.deep.equal([1, 2]);
     });
 
   it('is a no-op once the leader has applied the level', async () => {

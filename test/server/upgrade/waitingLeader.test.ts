@@ -17,7 +17,7 @@ describe('a transaction that a leader at a low feature level has ignored', () =>
       return { promise: answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer) };
     };
     const { promise } = raisingOnDemand({ propose }, { current: 2 }).propose(1, transaction);
-    return [await promise.catch((error: Error) => error.message), ...sent];
+    return [await promise.catch((error: unknown) => (error as Error).message), ...sent];
   }
 
   it('is sent again after a command that raises the level', async () => {
