@@ -1,9 +1,10 @@
-// The past of `revert --by`: each name as it was before the author's latest unbroken run of changes to it.
+// The past of `revert --by`: each name as it was before the author's latest run of changes to it. Changes by
+// others that cancel each other, such as a later commit and its undo, neither break a run nor block its revert.
 import { authorText, isFiltering, REVERT_NOTE } from '../protocol/authors.js';
 import type { Listing, Version } from '../protocol/pagedReads.js';
 import { liveRecord, type NamedRecord } from '../protocol/records.js';
 import { isAttributesEntry } from '../protocol/treeNames.js';
-import { type Comparison, contentOf } from './plan.js';
+import { type Comparison, contentOf, expires } from './plan.js';
 import { type Past, RevertError, type LaterChanges } from './store.js';
 import { selectorOf } from './selection.js';
 
@@ -11,7 +12,9 @@ import { selectorOf } from './selection.js';
 interface Run {
   /** The version before the run; undefined if the name had none. */
   readonly before: NamedRecord | undefined;
-  /** The first change after the run. */
+  /** What the author has left. */
+  readonly last: NamedRecord;
+  /** The latest change after the run. */
   next?: Version;
 }
 
@@ -37,8 +40,10 @@ export async function authorPast(
       const run = runs.get(name);
       if (revision > from && matches(record)) {
         kinds.add(author?.kind);
-        if (run === undefined || run.next !== undefined) runs.set(name, { before: latest.get(name) });
-      } else if (run !== undefined) run.next ??= record;
+        const previous = latest.get(name);
+        const continues = run !== undefined && isSame(run.last, previous);
+        runs.set(name, { before: continues ? run.before : previous, last: record });
+      } else if (run !== undefined) run.next = record;
       if (revision > from && author === undefined) unrecorded += 1;
       latest.set(name, record);
     }
@@ -50,9 +55,13 @@ export async function authorPast(
   const records = new Map(present.records);
   const authored = new Map<string, string | undefined>();
   const unknown = new Set<string>();
-  for (const [name, { before, next }] of runs) {
-    const isDone = contentOf(liveRecord(before)) === contentOf(liveRecord(present.records.get(name)));
-    const isLeft = next !== undefined && !isDone;
+  for (const [name, { before, last, next }] of runs) {
+    const current = present.records.get(name);
+    const isUndone = next !== undefined && isSame(before, current);
+    const isReplaced = next !== undefined && !isSame(last, current);
+    // The author has only held a lock, which another client holds now.
+    const isLock = expires(current) && [before, last].every((each) => !liveRecord(each) || expires(each));
+    const isLeft = isReplaced && !isUndone && !isLock;
     authored.set(
       name,
       isLeft
@@ -60,14 +69,18 @@ export async function authorPast(
         : undefined,
     );
     // A file that an interrupted revert has restored still needs its permissions and time.
-    const isResumed = isDone && of === 'files' && next?.note?.startsWith(REVERT_NOTE) === true;
-    if ((next !== undefined && !isResumed) || (of === 'files' && isAttributesEntry(name))) continue;
+    const isResumed = isUndone && of === 'files' && next.note?.startsWith(REVERT_NOTE) === true;
+    if (((isReplaced || isUndone) && !isResumed) || (of === 'files' && isAttributesEntry(name))) continue;
     if (before === undefined || 'removed' in before) records.delete(name);
     else records.set(name, before);
     // The run may have begun in the part of the history that is lost.
     if (before === undefined || (before.revision > to && before.revision <= from)) unknown.add(name);
   }
   return { records, revision: to, authored, ...(from > to && { unknown }) };
+}
+
+function isSame(one: NamedRecord | undefined, other: NamedRecord | undefined): boolean {
+  return contentOf(liveRecord(one)) === contentOf(liveRecord(other)) && expires(one) === expires(other);
 }
 
 /** The pages for {@link authorPast} from a backup. Whatever has changed since its last change has no known author. */

@@ -96,11 +96,17 @@ export function planRevert(comparison: Comparison): Plan {
     const isNowExpiring = wanted !== undefined && !expires(wanted) && expires(current);
     if (of === 'keys' && name === CLUSTER_KEY)
       plan.skipped.set(name, 'sync identifies the cluster by this key');
+    else if (whyLeft !== undefined) refuse(plan, name, whyLeft);
+    else if (past.authored !== undefined && expires(wanted) && current !== undefined && !expires(current))
+      refuse(
+        plan,
+        name,
+        'it had a lease or a time to live, which cannot be restored; delete it, or write it again',
+      );
     else if (isNowExpiring ? !overwritesExpiring : expires(wanted) || expires(current)) {
       plan.skipped.set(name, 'the key has, or had then, a lease or a time to live');
       if (isNowExpiring) plan.nowExpiring.push(name);
-    } else if (whyLeft !== undefined) refuse(plan, name, whyLeft);
-    else if (past.unknown?.has(name) === true)
+    } else if (past.unknown?.has(name) === true)
       refuse(plan, name, `the history no longer shows what it was at ${past.title}`);
     else if (!isNowExpiring && contentOf(wanted) === contentOf(current)) continue;
     else if (wanted !== undefined) plan.steps.set(name, { ...stepToRestore(wanted, past), ifRevision });

@@ -8,6 +8,7 @@ import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { AttributeRevert } from './attributes.js';
 import { authorPast, recordedPages } from './authorPast.js';
+import { requireWhole, startOfCommit } from './commit.js';
 import { HistorySource } from './historySource.js';
 import { respectIgnoreRules } from './ignoreFiles.js';
 import { obstaclesToSync } from './obstacles.js';
@@ -15,7 +16,7 @@ import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } f
 import { previewsOf } from './previews.js';
 import { Report, type RevertListener } from './report.js';
 import { reportSteps, StepWriter } from './steps.js';
-import { type Past, RevertError, type RevertStore } from './store.js';
+import { NothingFoundError, type Past, RevertError, type RevertStore } from './store.js';
 import { isSelective, selectionText } from './selection.js';
 
 export interface RevertRequest extends Scope {
@@ -27,9 +28,6 @@ export interface RevertRequest extends Scope {
   /** The revision of a dry run that the user has reviewed. The names that have changed since are left alone. */
   readonly from?: number;
 }
-
-/** Thrown when the scope has no name, either now or at the target. */
-export class NothingFoundError extends RevertError {}
 
 /**
  * One run of `revert` or `undelete`. Both write past versions again as new ones, so they can be reverted too. Each
@@ -62,6 +60,27 @@ export class Reverter {
       await this.apply(comparison);
     } finally {
       this.history.release();
+    }
+  }
+
+  /** Undoes all changes with the note of the request, which selects keys, or else none of them. */
+  async revertCommit(): Promise<void> {
+    const { store, request, history, report } = this;
+    try {
+      const comparison = await this.compareForAuthor(await startOfCommit(store, history, request));
+      const plan = await this.plan(comparison);
+      requireWhole(plan, comparison);
+      const steps = [...plan.steps.values()];
+      const writer = new StepWriter(store, comparison, report);
+      if (request.isDryRun || steps.length === 0 || !writer.fitsOneTransaction(steps))
+        await this.apply(comparison);
+      else {
+        this.announce(comparison, plan);
+        if (!(await writer.writeAtomically(steps)))
+          throw new RevertError('another client has changed one of the keys meanwhile. Nothing was changed');
+      }
+    } finally {
+      history.release();
     }
   }
 
@@ -190,20 +209,7 @@ export class Reverter {
       ? await obstaclesToSync(store, comparison, plan, attributes.folders)
       : [];
 
-    report.listener.planned({
-      from: present.revision,
-      to: past.revision,
-      title:
-        past.authored === undefined
-          ? past.title
-          : `${past.title}, only the changes of ${selectionText(comparison)}`,
-      steps: plan.steps.size,
-    });
-    report.nowExpiring = plan.nowExpiring;
-    report.isPartial = past.unknown !== undefined;
-    for (const name of plan.newer) report.add('keep', name);
-    for (const [name, reason] of plan.skipped) report.add('skip', name, reason);
-    for (const [name, reason] of plan.refused) report.fail(name, reason);
+    this.announce(comparison, plan);
     // A folder that gets the rules first keeps its own copy of a file that they ignore, and that the revert deletes.
     const steps = [...plan.steps]
       .sort(([a], [b]) => Number(isIgnoreFile(b)) - Number(isIgnoreFile(a)))
@@ -232,6 +238,25 @@ export class Reverter {
         `synced folders cannot get it while the newer ${JSON.stringify(other)} is in the way; move that away${past.authored === undefined ? ', or add --delete-newer' : ''}`,
       );
     for (const warning of plan.warnings) report.listener.warning(warning);
+  }
+
+  private announce(comparison: Comparison, plan: Plan): void {
+    const { report } = this;
+    const { past, present } = comparison;
+    report.listener.planned({
+      from: present.revision,
+      to: past.revision,
+      title:
+        past.authored === undefined
+          ? past.title
+          : `${past.title}, only the changes of ${selectionText(comparison)}`,
+      steps: plan.steps.size,
+    });
+    report.nowExpiring = plan.nowExpiring;
+    report.isPartial = past.unknown !== undefined;
+    for (const name of plan.newer) report.add('keep', name);
+    for (const [name, reason] of plan.skipped) report.add('skip', name, reason);
+    for (const [name, reason] of plan.refused) report.fail(name, reason);
   }
 
   private async plan(comparison: Comparison): Promise<Plan> {

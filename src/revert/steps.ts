@@ -75,10 +75,14 @@ export class StepWriter {
 
   /** Writes all steps in one transaction, or none of them: if they do not fit into one, or if a condition fails. */
   async writeAtomically(steps: readonly Step[]): Promise<boolean> {
-    if (steps.length > this.stepsMax || byteLength(JSON.stringify(steps)) > BATCH_BYTES) return false;
+    if (!this.fitsOneTransaction(steps)) return false;
     const isApplied = (await this.transact(steps))?.applied === true;
     if (isApplied) reportSteps(steps, this.report);
     return isApplied;
+  }
+
+  fitsOneTransaction(steps: readonly Step[]): boolean {
+    return steps.length <= this.stepsMax && byteLength(JSON.stringify(steps)) <= BATCH_BYTES;
   }
 
   private async writeText(name: string, text: string): Promise<void> {

@@ -8,6 +8,14 @@ export function listed(items: readonly (string | number)[]): string {
   return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`;
 }
 
+const LISTED_MAX = 10;
+
+/** The first ten items, followed by `and 2 more`. */
+export function listedBriefly(items: readonly string[], separator = ', '): string {
+  const rest = items.length > LISTED_MAX ? `${separator}and ${items.length - LISTED_MAX} more` : '';
+  return items.slice(0, LISTED_MAX).join(separator) + rest;
+}
+
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 /** `12 MiB`. */

@@ -17,21 +17,31 @@ interface Version {
   readonly lease?: string | undefined;
 }
 
+const isSame = (one?: Version, other?: Version) =>
+  one?.content === other?.content && (one?.lease === undefined) === (other?.lease === undefined);
+const isPermanent = (version?: Version) => version?.content !== undefined && version.lease === undefined;
+
 /** What `revert --by` does to one name, in the words of the manual. */
 function model(versions: readonly Version[], to: number, by: string, deleteNewer: boolean) {
-  const isBy = (version?: Version) => version?.author === by && version.revision > to;
-  const last = versions.findLastIndex(isBy);
-  if (last < 0) return {};
-  let first = last;
-  while (isBy(versions[first - 1])) first -= 1;
+  const own = [...versions.entries()].flatMap(([at, { author, revision }]) =>
+    author === by && revision > to ? at : [],
+  );
+  let first = own.pop();
+  if (first === undefined) return {};
+  const left = versions[first];
+  for (const earlier of own.reverse()) {
+    if (!isSame(versions[earlier], versions[first - 1])) break;
+    first = earlier;
+  }
   const target = versions[first - 1];
   const now = versions.at(-1);
-  const isEnded = last < versions.length - 1;
-  const isLeft = isEnded && target?.content !== now?.content;
-  const wasPermanent = !isEnded && target?.content !== undefined && target.lease === undefined;
-  if (now?.lease !== undefined && wasPermanent) return { action: 'skip', isIncomplete: true };
-  if (now?.lease !== undefined || (!isEnded && target?.lease !== undefined)) return { action: 'skip' };
-  if (isLeft) return { action: 'failed' };
+  if (now !== left && isSame(target, now)) return now?.lease === undefined ? {} : { action: 'skip' };
+  if (!isSame(left, now))
+    return {
+      action: now?.lease === undefined || isPermanent(target) || isPermanent(left) ? 'failed' : 'skip',
+    };
+  if (now?.lease !== undefined) return { action: 'skip', isIncomplete: isPermanent(target) };
+  if (target?.lease !== undefined) return { action: isPermanent(now) ? 'failed' : 'skip' };
   if (target?.content === now?.content) return {};
   if (target?.content !== undefined) return { action: 'restore', content: target.content };
   return { action: deleteNewer ? 'delete' : 'keep' };

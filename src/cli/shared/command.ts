@@ -121,6 +121,11 @@ export function suggest(line: string): void {
   if (process.stdout.isTTY && process.stderr.isTTY) warn(line);
 }
 
+/** Any value may be a secret, so values are shown unasked only to a person. Some CI services give their jobs a terminal. */
+export function showsValues({ values = false }: { readonly values?: boolean }): boolean {
+  return values || (process.stdout.isTTY && ['', '0', 'false'].includes(process.env['CI'] ?? ''));
+}
+
 /** Prints lines on stdout. Untrusted text that is not JSON must pass {@link terminalText} first, to stay on its line. */
 export function print(text: string, done?: (error?: Error | null) => void): void {
   process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`, done);

@@ -25,6 +25,7 @@ export interface LogFlags extends AuthorFilter {
   readonly limit?: number;
   readonly prefix?: true;
   readonly since?: Moment;
+  readonly values?: boolean;
   readonly fromBackup?: string;
 }
 

@@ -16,9 +16,10 @@ import {
   parseCount,
   print,
   printJsonLines,
+  showsValues,
   terminalText,
 } from '../shared/command.js';
-import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
+import { localTime, MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { addAuthorFlags, tableWithAuthors } from './authorFlags.js';
 import { backupSource, historySource, type LogSource } from './logSources.js';
@@ -30,7 +31,9 @@ const HASH_CHARS = 8;
 export function logCommand(parent: Command, of: NameSpace): void {
   const noun = NOUNS[of];
   const description = `list the versions of a ${noun}, or the recent changes under a prefix, newest first`;
-  addAuthorFlags(addOutputFlags(clientCommand(parent, 'log', description)))
+  const command = addAuthorFlags(addOutputFlags(clientCommand(parent, 'log', description)));
+  if (of === 'keys') command.option('--values', 'show the values also outside a terminal, as --json does');
+  command
     .argument(
       of === 'files' ? '<name>' : '<key>',
       `name of the ${noun}; with --prefix, a prefix such as app/, or '' for all ${of}`,
@@ -64,7 +67,7 @@ async function printVersions(
   source: LogSource,
   of: NameSpace,
   name: string,
-  { output, limit, since = 0, ...filter }: LogFlags,
+  { output, limit, since = 0, values = false, ...filter }: LogFlags,
 ): Promise<void> {
   const rows: [Attribution, ...string[]][] = [];
   const matches = matcherOf(filter);
@@ -78,7 +81,8 @@ async function printVersions(
     if (typeof since === 'string' && time !== undefined && time <= since) continue;
     if (!matches(version)) continue;
     if (output === 'json') await printJsonLines([version]);
-    rows.push([attributionOf(version), String(revision), time ?? '-', terminalText(changeOf(version))]);
+    const change = terminalText(changeOf(version, showsValues({ values })));
+    rows.push([attributionOf(version), String(revision), time === undefined ? '-' : localTime(time), change]);
     if (rows.length === limit) break;
   }
   if (!isFound) {
@@ -87,10 +91,10 @@ async function printVersions(
       `${source.title} has no ${NOUNS[of]} ${JSON.stringify(name)}; for a folder or prefix, add --prefix${hint}`,
     );
   }
-  if (output === 'table') print(tableWithAuthors(['REVISION', 'TIME', 'CHANGE'], rows));
+  if (output === 'table') print(tableWithAuthors(['REVISION', 'LOCAL TIME', 'CHANGE'], rows));
 }
 
-function changeOf(version: Version): string {
+function changeOf(version: Version, showsValue: boolean): string {
   const record = liveRecord(version);
   if (record === undefined) return 'deleted';
   if ('hashlist' in record) {
@@ -101,8 +105,9 @@ function changeOf(version: Version): string {
     return `version ${record.version}: ${counted(hashes.length, 'block')}${first}${origin}`;
   }
   const { value, encoding, lease, ttl_ms: ttlMs } = record;
-  const text =
-    encoding === undefined
+  const text = !showsValue
+    ? '(see --values)'
+    : encoding === undefined
       ? shortened(JSON.stringify(value))
       : counted(Buffer.byteLength(value as string, encoding), 'byte');
   return `version ${record.version ?? 1}: ${'appended' in record ? 'appended ' : ''}${text}${lease === undefined ? '' : `, lease ${lease}`}${ttlMs === undefined ? '' : `, TTL ${ttlMs / 1_000}s`}`;

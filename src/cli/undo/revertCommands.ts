@@ -9,14 +9,21 @@ import { momentText } from '../../protocol/allChanges.js';
 import { isFiltering, revertNote } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
-import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
+import { Reverter, type RevertRequest } from '../../revert/reverter.js';
 import { RevisionSet } from '../../revert/revisionSet.js';
 import type { Selection } from '../../revert/selection.js';
-import { RevertError } from '../../revert/store.js';
+import { NothingFoundError, RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
 import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
-import { CommandError, UsageError, warn, writeCommand, type ClientFlags } from '../shared/command.js';
+import {
+  CommandError,
+  showsValues,
+  UsageError,
+  warn,
+  writeCommand,
+  type ClientFlags,
+} from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
 import { otherSpaceHint } from '../shared/hints.js';
@@ -26,12 +33,13 @@ import { RevertOutput } from './revertOutput.js';
 import { WriteLedger } from './writeLedger.js';
 
 interface Flags extends RevertFlags, Selection, ClientFlags {
-  /** Required by `revert`, except with a backup. */
+  /** Required by `revert`, except with a backup, or for keys with a note. */
   readonly to?: Moment | undefined;
   readonly fromBackup?: string;
   readonly allowOtherCluster?: boolean;
   readonly prefix?: boolean;
   readonly keys?: boolean;
+  readonly values?: boolean;
 }
 
 export function revertCommands(program: Command): void {
@@ -42,14 +50,14 @@ export function revertCommands(program: Command): void {
     .action((config: string, name: string, flags: Flags) =>
       withReverter(config, requestOf(name, flags), flags, (reverter) => reverter.undelete()),
     );
-  const to = new Option('--to <when>', `${MOMENT_HELP}; use log --prefix to find the revision`).argParser(
-    parseMoment,
-  );
   const description = 'restore files or keys to a past moment, by writing new versions';
   addAuthorFlags(writeCommand(program, 'revert', description))
     .argument('<name>', "name of a file or key; with --prefix, a prefix such as photos/, or '' for all names")
-    .addOption(to.makeOptionMandatory())
-    .on('option:from-backup', () => to.makeOptionMandatory(false))
+    .option(
+      '--to <when>',
+      `${MOMENT_HELP}; use log --prefix to find the revision. Without it, --keys --by-note undoes a whole commit`,
+      parseMoment,
+    )
     .option('--prefix', 'revert all names that begin with NAME')
     .option('--keys', 'revert keys instead of files')
     .addOption(
@@ -77,6 +85,7 @@ export function revertCommands(program: Command): void {
       ).conflicts('fromBackup'),
     )
     .option('--dry-run', 'only show the plan')
+    .option('--values', 'with --dry-run: show the present and the restored values, also outside a terminal')
     .action(revert);
 }
 
@@ -96,6 +105,20 @@ async function revert(config: string, name: string, flags: Flags): Promise<void>
   if (typeof to === 'string') warn(`--to means ${timeText(to)}`);
   if (fromBackup !== undefined) await revertToBackup(config, request, flags, fromBackup);
   else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
+  else {
+    requireCommit(flags);
+    await withReverter(config, { ...request, deletesNewer: true }, flags, (reverter) =>
+      reverter.revertCommit(),
+    );
+  }
+}
+
+/** The note of a file is the host name of a sync, so its undo would delete all files from that host. */
+function requireCommit({ keys, byNote, partial, onlyRevisions }: Flags): void {
+  if (keys !== true || byNote === undefined || (partial ?? onlyRevisions) !== undefined)
+    throw new UsageError(
+      'give --to, the moment before the changes, which log --prefix shows; only the undo of a whole commit, with --keys --by-note, needs none',
+    );
 }
 
 async function revertToBackup(
@@ -146,11 +169,9 @@ function requestOf(name: string, flags: Flags): RevertRequest {
   if (!prefix && name === '') throw new UsageError('the name is empty; to revert all names, add --prefix');
   if (!keys && isAttributesEntry(name)) throw new UsageError(NOT_REVERTIBLE);
   if (!keys && overwriteExpiring) throw new UsageError('only keys expire: --overwrite-expiring needs --keys');
-  // Scripts read the lines of a plan, so only a terminal gets more.
-  const hasPreviews = process.stdout.isTTY;
   return {
     ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags),
-    hasPreviews,
+    hasPreviews: showsValues(flags),
     onlyRevisions: flags.onlyRevisions,
   };
 }
@@ -162,7 +183,8 @@ function withReverter(
   action: (reverter: Reverter, contents: FileContents) => Promise<void>,
 ): Promise<void> {
   const { of } = request;
-  const target = to ?? (fromBackup && basename(fromBackup));
+  const target =
+    to ?? (fromBackup === undefined ? request.byNote && 'the start of a commit' : basename(fromBackup));
   const note = given ?? (target === undefined ? 'undelete' : revertNote(target, request));
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);

@@ -1,7 +1,7 @@
 import type { Action, Report, RevertListener } from '../../revert/report.js';
 import type { RevertRequest } from '../../revert/reverter.js';
 import { isSelective } from '../../revert/selection.js';
-import { counted, listed } from '../../util/format.js';
+import { counted, listedBriefly } from '../../util/format.js';
 import { CommandError, print, printSurely, terminalText, warn } from '../shared/command.js';
 import { type RevertArguments, revertLine } from './revertLine.js';
 import type { WriteLedger } from './writeLedger.js';
@@ -79,10 +79,9 @@ export class RevertOutput implements RevertListener {
       for (const key of keys) warn(`${JSON.stringify(key)} ${problem}, run: ${lineFor(key)}`);
       return;
     }
-    const names = keys.slice(0, NAMES_SHOWN).map((name) => JSON.stringify(name));
-    if (keys.length > NAMES_SHOWN) names.push(`${keys.length - NAMES_SHOWN} more`);
+    const names = listedBriefly(keys.map((name) => JSON.stringify(name)));
     warn(
-      `${listed(names)} ${problem}, revert the whole prefix again, including any changes since this revert: ${this.repeatLine({ overwritesExpiring: true, deletesNewer: false })}`,
+      `${names} ${problem}, revert the whole prefix again, including any changes since this revert: ${this.repeatLine({ overwritesExpiring: true, deletesNewer: false })}`,
     );
   }
 

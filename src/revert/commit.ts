@@ -1,0 +1,64 @@
+// The undo of a commit, which is all changes of keys with one note. A part of a commit is a state that nobody has reviewed,
+// so the undo is refused unless it can be complete.
+import { filterText, matcherOf } from '../protocol/authors.js';
+import { liveRecord } from '../protocol/records.js';
+import { listedBriefly } from '../util/format.js';
+import type { HistorySource } from './historySource.js';
+import { type Comparison, contentOf, type Plan, type Scope } from './plan.js';
+import { NothingFoundError, RevertError, type RevertStore } from './store.js';
+
+/**
+ * The revision before the commit's first change. The history keeps no notes of the changes that it has discarded, so it
+ * proves where a commit began only if the scope was empty at its start, or if it holds a change of an earlier commit.
+ *
+ * @throws RevertError
+ */
+export function startOfCommit(store: RevertStore, history: HistorySource, scope: Scope): Promise<number> {
+  const isSelected = matcherOf(scope);
+  const { byNote = '' } = scope;
+  return history.fromOldest(async (oldest) => {
+    let hadKeys = false;
+    let hasEarlierCommit = false;
+    let similar: string | undefined;
+    for await (const page of history.changes(oldest, (await store.client.getHistory()).revision))
+      for (const change of page) {
+        const { revision, note = '' } = change;
+        if (revision <= oldest) hadKeys = true;
+        else if (!isSelected(change)) {
+          hasEarlierCommit ||= note !== '' && note !== byNote;
+          if (note !== '' && note !== byNote && (note.startsWith(byNote) || byNote.startsWith(note)))
+            similar = note;
+        } else if (!hadKeys || hasEarlierCommit) return revision - 1;
+        else
+          throw new RevertError(
+            `the history begins at revision ${oldest}, and may lack the first changes with this note. Nothing was changed. ` +
+              `If the commit began with revision ${revision}, add --to ${revision - 1} --delete-newer; otherwise import the earlier commit`,
+          );
+      }
+    throw new NothingFoundError(
+      `no change since revision ${oldest}, where the history begins, is by ${filterText(scope)}; ` +
+        (similar === undefined
+          ? 'see kv log --prefix'
+          : `give the whole note, such as ${JSON.stringify(similar)}`),
+    );
+  });
+}
+
+/** @throws RevertError, which names the keys that would keep a part of the commit */
+export function requireWhole({ refused, skipped, nowExpiring }: Plan, { past, present }: Comparison): void {
+  const contentsOf = (name: string): (string | undefined)[] =>
+    [past, present].map(({ records }) => contentOf(liveRecord(records.get(name))));
+  const differs = (name: string): boolean => new Set(contentsOf(name)).size > 1 || nowExpiring.includes(name);
+  const obstacles = [...refused, ...[...skipped].filter(([name]) => differs(name))].map(
+    ([name, reason]) => `${JSON.stringify(name)}: ${reason}`,
+  );
+  if (obstacles.length === 0) return;
+  const remedy =
+    nowExpiring.length > 0
+      ? 'To restore keys that have begun to expire, add --overwrite-expiring'
+      : 'Undo the later changes first';
+  throw new RevertError(
+    `the commit cannot be undone as a whole, so nothing was changed. ${listedBriefly(obstacles, '; ')}. ` +
+      `${remedy}; to undo only the other keys, add --to ${past.revision} --delete-newer`,
+  );
+}
