@@ -1,25 +1,43 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { listBackup } from '../../backup/backupPast.js';
 import type { Moment } from '../../client/index.js';
+import { shown } from '../../config/savedText.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing } from '../../protocol/pagedReads.js';
 import { type KeyRecord, liveRecord } from '../../protocol/records.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
-import { clientCommand, type ClientFlags, printJsonLines, warn } from '../shared/command.js';
+import {
+  clientCommand,
+  type ClientFlags,
+  printBytes,
+  printJsonLines,
+  UsageError,
+  warn,
+} from '../shared/command.js';
 import { atOption } from '../shared/moment.js';
 import { beginExport, endExport } from './exportOutput.js';
+import { ENDS_IN_WORD } from './keyFileFlags.js';
 import { END_LINE, type ExportHeader, toExportLine } from './keyFormats.js';
 import { BACKUP_HELP, listCluster, openBackup, prefixScope, selectPermanent } from './listings.js';
+import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
+import { settingsExport } from './settingsExport.js';
 
 interface Flags extends ClientFlags {
   readonly at?: Moment;
+  readonly format?: SettingsFormat;
   readonly fromBackup?: string;
 }
 
 export function exportCommand(kv: Command): void {
   const command = clientCommand(kv, 'export', 'print the keys and their values as JSON lines, for kv import')
     .argument('[prefix]', 'only keys that begin with this', '')
+    .addOption(
+      new Option(
+        '--format <format>',
+        'print a file of settings instead, without the prefix, for kv import with the same --format and --prefix',
+      ).choices(SETTINGS_FORMATS),
+    )
     .addOption(atOption())
     .option('--from-backup <path>', `instead of a cluster, read ${BACKUP_HELP}`)
     .action(exportKeys);
@@ -29,13 +47,21 @@ export function exportCommand(kv: Command): void {
 }
 
 async function exportKeys(config: string, prefix: string, flags: Flags, command: Command): Promise<void> {
-  const { at, fromBackup } = flags;
+  const { at, fromBackup, format } = flags;
+  if (format !== undefined && ENDS_IN_WORD.test(prefix))
+    throw new UsageError(`the prefix does not end with a separator; write ${shown(`${prefix}/`)}`);
   const scope = prefixScope('keys', prefix);
   const exportRecords = async (records: Listing['records'], source: string): Promise<void> => {
     if (records.size === 0) refuseMistakenCluster(command, prefix);
     if (records.size === 0 && prefix !== '') warn(`no key begins with ${JSON.stringify(prefix)}`);
     const selected = selectPermanent(records, source);
     const keys = [...selected.values()] as KeyRecord[];
+    keys.sort((one, other) => (one.name < other.name ? -1 : 1));
+    if (format !== undefined) {
+      await printBytes([Buffer.from(await settingsExport(keys, prefix, format))]);
+      endExport(false);
+      return;
+    }
     const leftOut = [...records.keys()].filter(
       (name) => !selected.has(name) && liveRecord(records.get(name)),
     );
@@ -45,7 +71,6 @@ async function exportKeys(config: string, prefix: string, flags: Flags, command:
       count: keys.length,
       left_out: leftOut.sort(),
     };
-    keys.sort((one, other) => (one.name < other.name ? -1 : 1));
     treatOutputAs('stream');
     await printJsonLines([header, ...keys.map(toExportLine), END_LINE]);
     endExport(false);

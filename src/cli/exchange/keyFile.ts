@@ -56,6 +56,13 @@ export class KeyFile {
     return keys;
   }
 
+  /** Reads settings that are in memory. @throws CommandError */
+  static async ofSettings(text: string, format: SettingsFormat, prefix: string): Promise<KeyFile> {
+    const keys = new KeyFile('the export', { format, prefix });
+    await keys.addSettings(text, format);
+    return keys;
+  }
+
   private constructor(
     readonly title: string,
     private readonly flags: KeyFileFlags,

@@ -3,7 +3,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { UsageError } from '../shared/command.js';
 import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
 
-const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
+/** A prefix such as `app`, which lacks a separator such as the slash of `app/`. */
+export const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
 
 export interface KeyFileFlags {
   /** @default one of the exports that `keyFormats.ts` reads */

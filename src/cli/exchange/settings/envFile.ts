@@ -44,24 +44,36 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
       previousValue = value;
       continue;
     }
-    const from = rowAt + opening.length + 1;
-    const to = findClosingQuote(text, from, quote);
-    if (to < 0) throw new LineError(line, 'the value lacks its closing quote');
-    at = endOfLine(to) + 1;
-    if (!BLANK_OR_COMMENT.test(text.slice(to + 1, at)))
+    const from = rowAt + opening.length;
+    const { value, end } = readQuoted(text, from, line);
+    at = endOfLine(end) + 1;
+    if (!BLANK_OR_COMMENT.test(text.slice(end, at)))
       throw new LineError(
         line,
         `text follows the closing quote; inside double quotes, write \\" for a quote and \\\\ for a backslash`,
       );
-    const quoted = text.slice(from, to);
+    yield { name, line, value };
+    line += lineAt(text.slice(from, end), Infinity) - 1;
+  }
+}
+
+/** As in a shell, parts in single and in double quotes may alternate: `'it'"'"'s'`. @throws LineError */
+function readQuoted(text: string, start: number, line: number): { value: string; end: number } {
+  let value = '';
+  for (let from = start; ;) {
+    const quote = text.charAt(from);
+    const to = findClosingQuote(text, from + 1, quote);
+    if (to < 0) throw new LineError(line, 'the value lacks its closing quote');
+    const quoted = text.slice(from + 1, to);
     const disputedAt = quote === '"' ? quoted.search(DISPUTED_ESCAPE) : -1;
-    if (disputedAt >= 0) throw new LineError(line + lineAt(quoted, disputedAt) - 1, DISPUTED);
-    const value =
+    if (disputedAt >= 0)
+      throw new LineError(line + lineAt(text.slice(start, from + 1 + disputedAt), Infinity) - 1, DISPUTED);
+    value +=
       quote === '"'
         ? quoted.replace(/\\([^])/g, (escape, letter: string) => ESCAPES[letter] ?? escape)
         : quoted;
-    yield { name, line, value };
-    line += lineAt(quoted, quoted.length) - 1;
+    from = to + 1;
+    if (![`'"`, `"'`].includes(text.slice(to, from + 1))) return { value, end: from };
   }
 }
 
