@@ -14,6 +14,7 @@ const DEBIAN = {
   'golang-etcd-server-dev': 'test -d /usr/share/gocode/src/go.etcd.io/etcd',
   'golang-go': 'command -v go',
   iproute2: 'command -v ip',
+  jq: 'command -v jq',
   'nghttp2-client': 'command -v h2load',
   nginx: 'test -x /usr/sbin/nginx',
   patroni: 'command -v patroni',

@@ -15,6 +15,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     rm: 'delete a file',
     files: 'list files with their versions and block hashes',
     sync: 'synchronize a folder with the store in both directions',
+    run: 'run a program with keys as its environment variables',
     lock: 'run a command while holding a lock',
     log: 'list the versions of a file, or the recent changes of a folder',
     revert: 'restore files or keys to a past revision or time',
@@ -28,7 +29,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     mv: 'rename a file atomically',
     undelete: 'restore a deleted file or key',
     diff: 'compare files or keys with a moment, a backup or an export',
-    watch: 'print each change of files or keys',
+    watch: 'print each change of files or keys, or run a command for it',
     transact: 'change several files and keys atomically',
     lease: 'let keys expire together: grant, keep-alive, revoke, list',
   },
@@ -92,12 +93,16 @@ const EXAMPLES: readonly string[] = [
   'kv delete db/port',
   'kv export app/ > app.jsonl',
   'kv export --from-backup backups --at 2h',
+  'kv export app/ --format yaml > app.yaml',
   'kv import app.jsonl',
   'kv import app.jsonl --delete-missing app/ --dry-run',
   'diff photos/ --at 2h',
   'diff --keys --from-backup backups',
   'diff app/ --file app.jsonl --patch --fail-on-empty',
   'watch services/ --keys',
+  'watch services/ --keys -- ./render.sh',
+  'run common/ shop/ -- ./server',
+  'run shop/ --restart --register services/shop/a=10.0.0.7:8080 -- ./server',
   'transact --file steps.json',
   `transact --file - <<< '{"key": "db/port", "ifRevision": 0, "value": "5432"}'`,
   'lock locks/deploy -- ./deploy.sh',
@@ -111,6 +116,7 @@ const EXAMPLES: readonly string[] = [
   'revert photos/ --prefix --to 2026-12-01T15:00 --dry-run',
   'revert db/ --prefix --keys --to 2h',
   'revert db/ --prefix --keys --to 2h --by ci',
+  'revert db/ --prefix --keys --by-note 3f2a91c',
   'revert photos/ --prefix --from-backup backups --to 3d',
   'log photos/ --prefix --since 2h',
   'log photos/ --prefix --from-backup backups --by ci',
@@ -197,6 +203,8 @@ function addLayout(command: Command): void {
   // The argument is declared as required, and the default cluster is inserted before the arguments are parsed.
   const takesCluster = command.registeredArguments[0]?.description === CLUSTER_HELP;
   if (takesCluster) command.usage(command.usage().replace(/<(\w+)>/, '[$1]'));
+  if (command.name() === 'run') command.usage(`${command.usage()} -- <command...>`);
+  if (command.name() === 'watch') command.usage(`${command.usage()} [-- <command...>]`);
   const examples = EXAMPLES.filter((example) => `${example} `.startsWith(`${pathOf(command)} `));
   if (examples.length > 0)
     command.addHelpText(

@@ -36,6 +36,8 @@ import { logCommand } from './undo/logCommand.js';
 import { memberCommand } from './operate/memberCommand.js';
 import { recoverCommand } from './operate/recoverCommand.js';
 import { revertCommands } from './undo/revertCommands.js';
+import { runProgramCommand } from './programs/runCommand.js';
+import { watchCommand } from './programs/watchCommand.js';
 import { revisionCommands } from './data/revisionCommands.js';
 import { serverCommand } from './run/serverCommand.js';
 import { statusCommand } from './operate/statusCommand.js';
@@ -77,6 +79,8 @@ export function createProgram(): Command {
   contentCommands(program);
   forgetCommand(program);
   kvCommands(program);
+  watchCommand(program);
+  runProgramCommand(program);
   revisionCommands(program);
   lockCommand(program);
   leaseCommand(program);

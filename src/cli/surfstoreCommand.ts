@@ -1,5 +1,10 @@
 import { Command, type ErrorOptions, type ParseOptionsResult } from 'commander';
-import { mayBeCluster, withDefaultCluster, CLUSTER_VARIABLE } from './shared/clusterArgument.js';
+import {
+  CLUSTER_VARIABLE,
+  looksLikeCluster,
+  mayBeCluster,
+  withDefaultCluster,
+} from './shared/clusterArgument.js';
 
 /** The commands that users mean when they type those of similar programs. Commander suggests only by spelling. */
 const MEANT: Readonly<Record<string, readonly string[]>> = {
@@ -8,10 +13,11 @@ const MEANT: Readonly<Record<string, readonly string[]>> = {
   cat: ['download', 'read', 'show'],
   rm: ['del', 'delete', 'remove'],
   mv: ['move', 'rename'],
-  cluster: ['start', 'run', 'up'],
+  cluster: ['start', 'up'],
   crash: ['kill', 'stop'],
   status: ['leader', 'info'],
   transact: ['txn'],
+  run: ['exec', 'env'],
   'backup save': ['snapshot', 'backup create'],
   'backup check': ['backup verify'],
   'member list': ['peers', 'member ls'],
@@ -32,6 +38,15 @@ const MEANT: Readonly<Record<string, readonly string[]>> = {
   'diff --keys': ['kv diff'],
   'watch --keys': ['kv watch'],
 };
+
+/** The words after `--` of the commands that may run a program. */
+const programWords = new WeakMap<Command, readonly string[]>();
+
+/** Lets a command take a program after its prefix and `--`. @returns a function that gives the program's words, if any */
+export function acceptProgram(command: Command): () => readonly string[] {
+  programWords.set(command, []);
+  return () => programWords.get(command) ?? [];
+}
 
 /** A command that takes its cluster from the environment if none is given, and suggests commands by their meaning. */
 export class SurfStoreCommand extends Command {
@@ -54,6 +69,12 @@ export class SurfStoreCommand extends Command {
     const escapeAt = args.includes('--')
       ? operands.length - args.slice(args.indexOf('--') + 1).length
       : undefined;
+    // Without a prefix before it, `--` escapes the prefix.
+    if (programWords.has(this) && (escapeAt ?? 0) > (looksLikeCluster(operands[0] ?? '') ? 1 : 0)) {
+      if (escapeAt === operands.length) this.error('the command is missing after --');
+      programWords.set(this, operands.splice(escapeAt ?? 0));
+      return { operands: withDefaultCluster(this, operands), unknown };
+    }
     return { operands: withDefaultCluster(this, operands, escapeAt), unknown };
   }
 

@@ -8,8 +8,8 @@ export const historyCheckerProgram = fileURLToPath(new URL('../../chaos/history/
 export const graderProgram = fileURLToPath(new URL('../../chaos/grade/main.js', import.meta.url));
 export const simulatorProgram = fileURLToPath(new URL('../../lab/sim/main.js', import.meta.url));
 export const linkPlayerProgram = fileURLToPath(new URL('../../lab/openLink.js', import.meta.url));
-export const lockWatchdogProgram = fileURLToPath(
-  new URL('../cli/data/lock/watchdogMain.js', import.meta.url),
+export const commandWatchdogProgram = fileURLToPath(
+  new URL('../cli/data/child/watchdogMain.js', import.meta.url),
 );
 export const levelDbModule = fileURLToPath(new URL('../../leveldb/index.cjs', import.meta.url));
 export const raftPage = new URL('../../web/raft.html', import.meta.url);

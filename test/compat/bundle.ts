@@ -7,7 +7,7 @@ import { join, resolve } from 'node:path';
 const programs = {
   client: 'src/client/index.ts',
   surfstore: 'src/cli/main.ts',
-  watchdog: 'src/cli/data/lock/watchdogMain.ts',
+  watchdog: 'src/cli/data/child/watchdogMain.ts',
 };
 
 /**
@@ -60,7 +60,7 @@ const ownWatchdog: Plugin = {
   name: 'own watchdog',
   setup: (bundle) =>
     bundle.onLoad({ filter: /\/config\/builtFiles\.ts$/ }, async ({ path }) => ({
-      contents: (await readFile(path, 'utf8')).replace('../cli/data/lock/watchdogMain.js', './watchdog.mjs'),
+      contents: (await readFile(path, 'utf8')).replace('../cli/data/child/watchdogMain.js', './watchdog.mjs'),
       loader: 'ts',
     })),
 };

@@ -5,7 +5,7 @@ import { RecordCalls } from '../../client/api/recordCalls.js';
 import { type KeyRecord, type Lock, MetadataClient } from '../../client/index.js';
 import { isTimeout } from '../../client/cluster/errors.js';
 import { shown } from '../../config/savedText.js';
-import { exitCodeOf, onStopSignal } from '../../process/signals.js';
+import { onStopSignal } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import {
   CommandError,
@@ -14,10 +14,9 @@ import {
   warn,
   withClientOf,
   writeCommand,
-  UsageError,
 } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
-import { LockedCommand } from './lock/lockedCommand.js';
+import { ChildCommand, exitBy } from './child/childCommand.js';
 
 /** After a stop signal, the release of the lock may take this much longer. */
 const RELEASE_MS = 1_000;
@@ -61,7 +60,7 @@ async function runLocked(
   words: readonly string[],
   { ttl, wait, value: given }: LockFlags,
 ): Promise<void> {
-  if (words[0] === '') throw new UsageError('the command is empty');
+  const command = new ChildCommand(words);
   const onWait = waitExplainer(key);
   // This read also reports a cluster that is down, which a lock would wait for.
   const [holder] = (await client.getRecords({ keys: [key] })).keys;
@@ -71,7 +70,6 @@ async function runLocked(
   const { signal } = waiting;
   let onSignal = (name: NodeJS.Signals): void => waiting.abort(name);
   onStopSignal((name) => onSignal(name));
-  const command = new LockedCommand(words);
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
   const value = given ?? `${hostname()} ${process.pid}`;
   const attempt = (deadlineMs: number | undefined): Promise<Lock> =>
@@ -93,7 +91,8 @@ async function runLocked(
   }
   try {
     onSignal = (name) => command.stop(name);
-    process.exitCode = await command.run(lock);
+    const env = { ...process.env, SURFSTORE_REVISION: String(lock.revision) };
+    process.exitCode = await command.run({ env, lost: lock.signal });
     if (command.wasInterrupted) exitBy('SIGINT');
   } finally {
     onSignal = () => void setTimeout(() => client.close(), RELEASE_MS).unref();
@@ -131,15 +130,6 @@ async function acquire(
       if (!isTimeout(error)) throw error;
     }
   throw new CommandError(`the lock ${JSON.stringify(key)} was not acquired in time; the command was not run`);
-}
-
-/** Ends this process by the signal, once its work is done. A shell leaves a loop only then, not for an exit code. */
-function exitBy(signal: NodeJS.Signals): void {
-  process.exitCode = exitCodeOf(signal);
-  process.once('exit', () => {
-    process.removeAllListeners(signal);
-    process.kill(process.pid, signal);
-  });
 }
 
 /** The command has done its work, so this failure does not change the exit code. */

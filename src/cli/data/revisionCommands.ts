@@ -5,18 +5,13 @@ import {
   type JsonValue,
   type Step,
   type TransactionOptions,
-  type WatchBatch,
   isConflict,
   isNotFound,
 } from '../../client/index.js';
-import { treatOutputAs } from '../../process/stdio.js';
 import { messageOf } from '../../util/errors.js';
 import {
-  clientCommand,
   CommandError,
   print,
-  printJsonLines,
-  warn,
   withClientOf,
   writeCommand,
   type ClientFlags,
@@ -25,49 +20,7 @@ import {
 import { newFileName } from './contentCommands.js';
 import { givenJsonOrLines } from '../shared/givenValues.js';
 
-interface WatchFlags {
-  readonly timeout: number;
-  readonly keys?: boolean;
-  readonly cursor?: string;
-  readonly everyChange?: boolean;
-  readonly binaryNames?: boolean;
-}
-
 export function revisionCommands(program: Command): void {
-  clientCommand(program, 'watch', 'list files or keys, and then print each change, as JSON lines')
-    .argument('[prefix]', 'only names that begin with this', '')
-    .option('--keys', 'watch keys instead of files')
-    .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
-    .option(
-      '--every-change',
-      'print every intermediate value, and fail if a change has already been discarded from the history',
-    )
-    .option('--binary-names', 'include the keys whose names are not valid UTF-8')
-    .action(
-      (
-        config: string,
-        prefix: string,
-        { timeout, keys = false, cursor, everyChange, binaryNames }: WatchFlags,
-      ) =>
-        withMetadataClient(config, { timeout }, async (client) => {
-          treatOutputAs('stream');
-          // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
-          await client.getRecords({});
-          for await (const batch of client.watch({
-            of: keys ? 'keys' : 'files',
-            prefix,
-            cursor,
-            everyChange,
-            binaryNames,
-          })) {
-            if (!keys && prefix !== '' && batch.isReset && batch.records.length === 0)
-              warn(
-                `watching files, of which none begins with ${JSON.stringify(prefix)} yet; to watch keys, add --keys`,
-              );
-            await printBatch(batch);
-          }
-        }),
-    );
   writeCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
     .requiredOption(
       '--file <file>',
@@ -101,10 +54,6 @@ export function withMetadataClient(
   action: (client: MetadataClient) => Promise<void>,
 ): Promise<void> {
   return withClientOf(MetadataClient, config, flags, ({ client }) => action(client));
-}
-
-async function printBatch({ records, revision, cursor, isReset, isComplete }: WatchBatch): Promise<void> {
-  await printJsonLines([...(isReset ? [{ isReset }] : []), ...records, { revision, cursor, isComplete }]);
 }
 
 /** The body of `POST /transactions`. */

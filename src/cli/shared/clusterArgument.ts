@@ -185,6 +185,11 @@ export function mayBeCluster(text: string): boolean {
   return existsSync(text) || parseServerAddresses(text) !== undefined;
 }
 
+/** Unlike {@link mayBeCluster}, false for a prefix such as `app/` that is also the name of a local folder. */
+export function looksLikeCluster(text: string): boolean {
+  return isClusterFile(text) || text.startsWith('/dev/') || parseServerAddresses(text) !== undefined;
+}
+
 function defaultCluster(): string {
   return process.env[CLUSTER_VARIABLE]?.trim() ?? '';
 }

@@ -3,8 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
-import type { Lock } from '../../../client/index.js';
-import { lockWatchdogProgram } from '../../../config/builtFiles.js';
+import { commandWatchdogProgram } from '../../../config/builtFiles.js';
 import { exitCodeOf } from '../../../process/signals.js';
 import { messageOf } from '../../../util/errors.js';
 import { CommandError, EXIT, warn, UsageError } from '../../shared/command.js';
@@ -22,11 +21,20 @@ const KILL_MARGIN_MS = 100;
 const WATCHDOG_DELAY_MS = 10;
 const POLL_MS = 50;
 
+interface Launch {
+  readonly env: NodeJS.ProcessEnv;
+  /** The text on the command's stdin. @default the stdin of this process */
+  readonly input?: string;
+  /** Aborted when the lock under which the command runs is lost. */
+  readonly lost?: AbortSignal;
+}
+
 /**
- * A command that runs only while a lock is held. With a terminal it belongs to the same job as this process, as under
- * `flock`, because Node can give it a process group only with a session that has no terminal. Otherwise it is detached.
+ * The command of `lock`, `run` or `watch`, which does not outlive this process. With a terminal it belongs to the same job
+ * as this process, as under `flock`, because Node can give it a process group only with a session that has no terminal.
+ * Otherwise it is detached. It may be run again once it has ended.
  */
-export class LockedCommand {
+export class ChildCommand {
   /** Whether Ctrl-C has ended the command. */
   wasInterrupted = false;
   private killAtMs = Infinity;
@@ -35,8 +43,15 @@ export class LockedCommand {
   private watchdog: ChildProcess | undefined;
   private probe: JobProbe | undefined;
   private lastStop: { readonly signal: NodeJS.Signals; readonly isOfJob: Promise<boolean> } | undefined;
+  private killTimer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly words: readonly string[]) {}
+  /** @param onStop learns of each request to stop @throws CommandError */
+  constructor(
+    private readonly words: readonly string[],
+    private readonly onStop?: (signal: NodeJS.Signals) => void,
+  ) {
+    if (words[0] === '') throw new UsageError('the command is empty');
+  }
 
   /** Sets the time within which the command must have ended, unless this is called again. */
   limitTo(leftMs: number): void {
@@ -47,20 +62,32 @@ export class LockedCommand {
   /** Forwards a request to stop. */
   stop(signal: NodeJS.Signals): void {
     this.lastStop = { signal, isOfJob: this.forward(signal) };
+    this.onStop?.(signal);
+  }
+
+  /** Sends SIGTERM to the command and its children, and SIGKILL to those that are left after this time. */
+  terminate(graceMs: number): void {
+    if (this.killTimer !== undefined) return;
+    this.processes?.signal('SIGTERM');
+    this.killTimer = setTimeout(() => this.processes?.kill(), graceMs).unref();
   }
 
   /**
    * @returns the exit code, as a shell would report it
    * @throws CommandError if the command cannot be started, or the lock is lost while it runs
    */
-  async run({ revision, signal: lost }: Lock): Promise<number> {
-    lost.addEventListener('abort', this.terminate);
+  async run(launch: Launch): Promise<number> {
+    const { lost = new AbortController().signal } = launch;
+    lost.addEventListener('abort', () =>
+      this.terminate(Math.max(0, Math.min(GRACE_MS, this.killAtMs - nowMs()))),
+    );
     try {
-      const [code, signal] = await this.start(revision).catch((error: unknown) => {
+      const [code, signal] = await this.start(launch).catch((error: unknown) => {
         throw new UsageError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`);
       });
       this.wasInterrupted = (await this.lastStop?.isOfJob) === true && signal === 'SIGINT';
-      if (this.lastStop !== undefined) await this.awaitChildren(this.lastStop.signal, lost);
+      const request = this.killTimer === undefined ? this.lastStop?.signal : 'SIGTERM';
+      if (request !== undefined) await this.awaitChildren(request, lost);
       if (!lost.aborted && nowMs() < this.killAtMs)
         return signal === null ? (code ?? EXIT.failure) : exitCodeOf(signal);
       this.processes?.kill();
@@ -69,6 +96,9 @@ export class LockedCommand {
     } finally {
       this.watchdog?.kill('SIGKILL');
       this.probe?.close();
+      clearTimeout(this.killTimer);
+      this.killTimer = undefined;
+      this.lastStop = undefined;
       this.processes = undefined;
       this.watchdog = undefined;
       this.probe = undefined;
@@ -76,23 +106,25 @@ export class LockedCommand {
   }
 
   /** Resolves when the command exits. */
-  private async start(revision: number): Promise<[number | null, NodeJS.Signals | null]> {
+  private async start({ env: given, input }: Launch): Promise<[number | null, NodeJS.Signals | null]> {
     const thisProcess = statusOf(process.pid);
     const isDetached = !isatty(0) && thisProcess?.hasTerminal !== true;
-    process.on('SIGQUIT', () => this.stop('SIGQUIT'));
-    for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => void this.forward(signal));
-    if (isDetached) process.once('SIGTSTP', this.suspend);
-    else this.probe = new JobProbe();
+    if (this.scope === undefined) this.handleSignals(isDetached);
+    if (!isDetached) this.probe = new JobProbe();
     this.watchdog = startWatchdog();
 
     const [program = '', ...args] = this.words;
     const marker = randomUUID();
     // Under nested locks, a command keeps the markers of all of them.
     const markers = `${process.env['SURFSTORE_LOCKS'] ?? ''} ${marker}`.trim();
-    const env = { ...process.env, SURFSTORE_REVISION: String(revision), SURFSTORE_LOCKS: markers };
+    const env = { ...given, SURFSTORE_LOCKS: markers };
     this.scope = { isDetached, marker, session: thisProcess?.session };
     this.instructWatchdog();
-    const child = spawn(program, args, { stdio: inheritedDescriptors(), env, detached: isDetached });
+    const [stdin, ...others] = inheritedDescriptors();
+    const stdio = [input === undefined ? stdin : ('pipe' as const), ...others];
+    const child = spawn(program, args, { stdio, env, detached: isDetached });
+    // A command need not read its input.
+    child.stdin?.on('error', () => undefined).end(input);
     const { pid } = child;
     if (pid !== undefined) {
       const session = thisProcess && (isDetached ? pid : thisProcess.session);
@@ -101,6 +133,12 @@ export class LockedCommand {
       this.instructWatchdog();
     }
     return (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
+  }
+
+  private handleSignals(isDetached: boolean): void {
+    process.on('SIGQUIT', () => this.stop('SIGQUIT'));
+    for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => void this.forward(signal));
+    if (isDetached) process.once('SIGTSTP', this.suspend);
   }
 
   private instructWatchdog(): void {
@@ -116,23 +154,17 @@ export class LockedCommand {
     return isOfJob;
   }
 
-  /** A shell dies of a signal at once, while its children may still be finishing their work under the lock. */
+  /** A shell dies of a signal at once, while its children may still be finishing their work. */
   private async awaitChildren(signal: NodeJS.Signals, lost: AbortSignal): Promise<void> {
     for (let polls = 0; !lost.aborted && this.processes?.areRunning === true; polls += 1) {
       if (polls === GRACE_MS / POLL_MS) {
-        warn('the command has ended; the lock is held until its children have ended too');
+        warn('the command has ended; waiting until its children have ended too');
         // A shell makes its background processes ignore these two.
         if (signal === 'SIGINT' || signal === 'SIGQUIT') this.processes.signal('SIGTERM');
       }
       await sleep(POLL_MS);
     }
   }
-
-  private readonly terminate = (): void => {
-    this.processes?.signal('SIGTERM');
-    const graceMs = Math.max(0, Math.min(GRACE_MS, this.killAtMs - nowMs()));
-    setTimeout(() => this.processes?.kill(), graceMs).unref();
-  };
 
   /** The group of a detached command is orphaned, and so ignores SIGTSTP. */
   private readonly suspend = (): void => {
@@ -144,17 +176,25 @@ export class LockedCommand {
   };
 }
 
+/** Ends this process by the signal, once its work is done. A shell leaves a loop only then, not for an exit code. */
+export function exitBy(signal: NodeJS.Signals): void {
+  process.exitCode = exitCodeOf(signal);
+  process.once('exit', () => {
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
+  });
+}
+
 /** The watchdog has its own session, so that no signal to the job reaches it. */
 function startWatchdog(): ChildProcess {
   const env = { ...process.env, NODE_OPTIONS: '' };
-  const child = spawn(process.execPath, [lockWatchdogProgram], {
+  const child = spawn(process.execPath, [commandWatchdogProgram], {
     stdio: ['pipe', 'ignore', 'ignore'],
     env,
     detached: true,
   });
   const report = (): void => {
-    if (!child.killed)
-      warn('the watchdog has ended; if this process is killed, the command will continue without the lock');
+    if (!child.killed) warn('the watchdog has ended; if this process is killed, the command will continue');
   };
   child.stdin.on('error', () => undefined);
   return child.on('error', report).once('exit', report);

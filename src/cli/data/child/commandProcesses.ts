@@ -15,7 +15,7 @@ interface ProcessStatus {
 export interface CommandScope {
   /** Absent while the command is being started; then only the marker identifies it. */
   readonly pid?: number;
-  /** Whether the command leads a session and a process group. Otherwise it shares those of `surfstore lock`. */
+  /** Whether the command leads a session and a process group. Otherwise it shares those of `surfstore`. */
   readonly isDetached: boolean;
   /** A unique text in the command's environment, by which a process is recognized after its parent has ended. */
   readonly marker: string;
@@ -46,7 +46,7 @@ export class CommandProcesses {
     return this.scope.session === undefined ? send(this.root, 0) : this.list().length > 0;
   }
 
-  /** @param sparesJob leaves out the process group of `surfstore lock`, which has received the signal already */
+  /** @param sparesJob leaves out the process group of `surfstore`, which has received the signal already */
   signal(signal: NodeJS.Signals, sparesJob = false): void {
     const { pid, isDetached, session } = this.scope;
     const members = this.list();

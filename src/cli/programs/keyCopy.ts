@@ -1,0 +1,135 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Option } from 'commander';
+import { followPages } from '../../client/api/feed.js';
+import type { KeyRecord, MetadataClient, OperationOptions } from '../../client/index.js';
+import { liveRecord } from '../../protocol/records.js';
+import { contentOf } from '../../revert/plan.js';
+import { parseDuration } from '../shared/duration.js';
+
+/** A burst that never pauses ends after this many settling times. */
+const BURST_SETTLINGS_MAX = 10;
+const QUERY = { of: 'keys', binaryNames: true, limit: 10_000 } as const;
+
+/** The keys under one prefix, by name. */
+export interface PrefixKeys {
+  readonly prefix: string;
+  readonly keys: ReadonlyMap<string, KeyRecord>;
+}
+
+interface Feed extends PrefixKeys {
+  readonly keys: Map<string, KeyRecord>;
+  cursor?: string;
+}
+
+export function settleOption(): Option {
+  return new Option('--settle <duration>', 'a burst of changes ends with a pause of this length')
+    .argParser(parseDuration)
+    .default(1_000, '1s');
+}
+
+/** A copy of the keys under some prefixes. Whenever one of its methods has succeeded, all keys are of one revision. */
+export class KeyCopy {
+  private readonly feeds: readonly Feed[];
+  /** Counts the changes of the copy. A write of the same value is none. */
+  private changes = 0;
+  private reportedChanges = 0;
+
+  private constructor(
+    private readonly client: MetadataClient,
+    prefixes: readonly string[],
+    private readonly includes: (record: KeyRecord) => boolean,
+  ) {
+    this.feeds = prefixes.map((prefix) => ({ prefix, keys: new Map() }));
+  }
+
+  /** @param includes selects the keys of the copy @throws ClientError, also if the cluster is down */
+  static async read(
+    client: MetadataClient,
+    prefixes: readonly string[],
+    includes: (record: KeyRecord) => boolean = () => true,
+  ): Promise<KeyCopy> {
+    const copy = new KeyCopy(client, prefixes, includes);
+    await copy.update({});
+    copy.reportedChanges = copy.changes;
+    return copy;
+  }
+
+  get prefixes(): readonly PrefixKeys[] {
+    return this.feeds;
+  }
+
+  /** Waits, also through outages, until the copy has changed and the changes have paused. It may be called after an error. */
+  async awaitBurst(settleMs: number, signal: AbortSignal): Promise<void> {
+    const limits = { deadlineMs: Infinity, signal };
+    while (this.changes === this.reportedChanges) {
+      await this.awaitWrite(signal);
+      await this.update(limits);
+      // Writes that leave the copy as it is may be frequent.
+      if (this.changes === this.reportedChanges) await sleep(settleMs, undefined, { signal });
+    }
+    for (let settlings = 0; settlings < BURST_SETTLINGS_MAX; settlings += 1) {
+      const before = this.changes;
+      await sleep(settleMs, undefined, { signal });
+      await this.update(limits);
+      if (this.changes === before) break;
+    }
+    this.reportedChanges = this.changes;
+  }
+
+  /**
+   * Reads the prefixes in turn, until all others have had no write since one of them was read. They are then all as of that
+   * read's revision. A listing at a fixed revision would need a history.
+   */
+  private async update(limits: OperationOptions): Promise<void> {
+    for (let agreeing = 0; ;)
+      for (const feed of this.feeds) {
+        agreeing = (await this.catchUp(feed, limits)) ? 1 : agreeing + 1;
+        if (agreeing === this.feeds.length) return;
+      }
+  }
+
+  /** Resolves to whether the prefix was written since the last call. */
+  private async catchUp(feed: Feed, limits: OperationOptions): Promise<boolean> {
+    const { prefix, keys } = feed;
+    const pages = followPages(
+      (cursor) => this.client.getChanges({ ...QUERY, prefix, cursor }, limits),
+      feed.cursor,
+    );
+    let wasWritten = false;
+    for await (const { records, cursor, isReset, more } of pages) {
+      if (isReset) keys.clear();
+      if (isReset) this.changes += 1;
+      for (const record of records)
+        this.apply(keys, record.name, liveRecord(record) as KeyRecord | undefined);
+      feed.cursor = cursor;
+      wasWritten ||= isReset || records.length > 0;
+      if (!more) break;
+    }
+    return wasWritten;
+  }
+
+  private apply(keys: Feed['keys'], name: string, record: KeyRecord | undefined): void {
+    const included = record !== undefined && this.includes(record) ? record : undefined;
+    if (contentOf(included) !== contentOf(keys.get(name))) this.changes += 1;
+    if (included === undefined) keys.delete(name);
+    else keys.set(name, included);
+  }
+
+  private async awaitWrite(outer: AbortSignal): Promise<void> {
+    const waiting = new AbortController();
+    const end = (): void => waiting.abort();
+    outer.throwIfAborted();
+    outer.addEventListener('abort', end);
+    try {
+      await Promise.race(
+        this.feeds.map(async ({ prefix, cursor }) => {
+          for await (const batch of this.client.watch({ ...QUERY, prefix, cursor, signal: waiting.signal }))
+            if (batch.isReset || batch.records.length > 0) return;
+        }),
+      );
+    } finally {
+      outer.removeEventListener('abort', end);
+      end();
+    }
+  }
+}

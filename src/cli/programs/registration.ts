@@ -1,0 +1,96 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KeyRecord, Lease, MetadataClient, OperationOptions } from '../../client/index.js';
+import { shown } from '../../config/savedText.js';
+import { liveRecord } from '../../protocol/records.js';
+import { expires } from '../../revert/plan.js';
+import { messageOf } from '../../util/errors.js';
+import { UsageError, warn } from '../shared/command.js';
+
+/** The lease expires by itself, so the exit does not wait long for its revocation. */
+const REVOKE_MS = 2_000;
+const RETRY_MS = 1_000;
+
+export interface RegisteredKey {
+  readonly key: string;
+  readonly value: string;
+}
+
+/** A key that exists under a lease until {@link end}, and is written again whenever it is lost. */
+export class Registration {
+  private readonly ending = new AbortController();
+  private lease: Lease | undefined;
+  private lastWarning: string | undefined;
+
+  constructor(
+    private readonly client: MetadataClient,
+    private readonly entry: RegisteredKey,
+    private readonly ttlMs: number,
+  ) {}
+
+  /** Resolves after the first write. @throws ClientError, CommandError */
+  async begin(): Promise<void> {
+    await this.claim({});
+    void this.maintain();
+  }
+
+  async end(): Promise<void> {
+    this.ending.abort();
+    await this.lease?.revoke({ deadlineMs: REVOKE_MS }).catch((error: unknown) => {
+      warn(`the key ${shown(this.entry.key)} could not be removed, and will expire: ${messageOf(error)}`);
+    });
+  }
+
+  /**
+   * Takes over an expiring key only if it has the same value, as the key of a lost lease or of a killed predecessor has.
+   * Resolves to the lease.
+   */
+  private async claim(limits: OperationOptions): Promise<Lease> {
+    const { client, entry } = this;
+    for (;;) {
+      if (this.lease?.signal.aborted !== false) this.lease = await client.lease(this.ttlMs, limits);
+      const [record] = (await client.getRecords({ keys: [entry.key] }, limits)).keys;
+      const present = liveRecord(record) as KeyRecord | undefined;
+      if (present !== undefined && !expires(present))
+        throw new UsageError(
+          `the key ${shown(entry.key)} is permanent, and a lease would remove it: delete it, or register another name`,
+        );
+      if (present !== undefined && present.value !== entry.value) {
+        this.warnOnce(
+          `another client has registered ${shown(entry.key)}; it is written once that key has gone`,
+        );
+        return this.lease;
+      }
+      const step = { ...entry, lease: this.lease.id, ifRevision: present?.revision ?? 0 };
+      if ((await client.transact([step], limits)).applied) {
+        this.lastWarning = undefined;
+        return this.lease;
+      }
+    }
+  }
+
+  private async maintain(): Promise<void> {
+    const { signal } = this.ending;
+    for (let lease = this.lease; !signal.aborted;)
+      try {
+        if (lease !== undefined) await this.awaitLoss(lease);
+        lease = undefined;
+        signal.throwIfAborted();
+        lease = await this.claim({ deadlineMs: Infinity, signal });
+      } catch (error) {
+        if (this.ending.signal.aborted) return;
+        this.warnOnce(`cannot register ${shown(this.entry.key)}, and will try again: ${messageOf(error)}`);
+        await sleep(RETRY_MS, undefined, { ref: false });
+      }
+  }
+
+  /** Resolves when the key has gone, or the lease has ended. */
+  private async awaitLoss({ signal }: Lease): Promise<void> {
+    for await (const { records, isReset } of this.client.watch({ of: 'keys', name: this.entry.key, signal }))
+      if ((isReset || records.length > 0) && liveRecord(records.at(-1)) === undefined) return;
+  }
+
+  private warnOnce(text: string): void {
+    if (text !== this.lastWarning) warn(text);
+    this.lastWarning = text;
+  }
+}
