@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 
-/** The machine lacks something that a run needs, so the run says nothing about what it was to test. */
+/** The machine lacks something that a run needs, or the servers evade its observation, so the run says nothing about what it was to test. */
 export class MachineError extends Error {
   override readonly name = 'MachineError';
 }

@@ -8,6 +8,7 @@ import { Server } from '../calls/server.js';
 import { ClusterError, type Cluster, type Processes } from './cluster.js';
 import { choosePorts, type ClusterPorts } from './clusterPorts.js';
 import { ProcessGroup } from '../../lab/kit/processes/processGroup.js';
+import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 import { ProxiedCluster } from './proxiedCluster.js';
 
 /** Generous, because a busy machine starts servers slowly, and the run's clock has not started yet. */
@@ -67,7 +68,8 @@ export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Clus
     const cluster = new ManagedCluster(options, ports);
     try {
       mkdirSync(logDir, { recursive: true });
-      for (const [id, port] of ports.proxies.entries()) await cluster.startProxy(id, port);
+      for (const [id, port] of ports.proxies.entries())
+        cluster.addProxy(id, await TcpProxy.start(cluster.port(id), { port }));
       const starts = await Promise.allSettled(cluster.ids.map((id) => cluster.start(id)));
       for (const start of starts) if (start.status === 'rejected') throw start.reason;
     } catch (error) {

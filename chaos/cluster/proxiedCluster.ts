@@ -9,7 +9,7 @@ import {
   type PeerRoute,
 } from '../../lab/kit/processes/localCluster.js';
 import type { ProcessGroup } from '../../lab/kit/processes/processGroup.js';
-import { TcpProxy, type ProxyConnection } from '../../lab/kit/processes/tcpProxy.js';
+import type { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 
 /**
  * A local cluster of the chaos monkey or the grader. Peers reach each server through proxies that count their
@@ -82,15 +82,9 @@ export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalC
   /** Removes the folder, and whatever else the subclass has created. */
   protected abstract cleanUp(): void;
 
-  protected async startProxy(
-    callee: ServerId,
-    port: number,
-    onChunk?: (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => void,
-  ): Promise<void> {
-    this.proxies.push({
-      callee,
-      proxy: await TcpProxy.start(this.port(callee), { port, ...(onChunk && { onChunk }) }),
-    });
+  /** Counts the requests of a proxy in front of this server, and closes it with the cluster. */
+  protected addProxy(callee: ServerId, proxy: TcpProxy): void {
+    this.proxies.push({ callee, proxy });
   }
 
   protected logFile(server: ServerId): string {

@@ -17,7 +17,11 @@ const surfstoreAssignment: Assignment = {
     { unless: 'third-elects', part: 'election', share: 0.2 },
     { unless: 'first-update', part: 'replication', share: 0 },
     // A server without a log passes most assertions, although it misses the purpose of replication.
-    { ifFails: ['survives-leader', 'keeps-all', 'nothing-lost'], part: 'replication', share: 0.25 },
+    {
+      ifFails: ['survives-leader', 'keeps-all', 'nothing-lost', 'cut-stands-still', 'cut-update-waits'],
+      part: 'replication',
+      share: 0.25,
+    },
     {
       ifFails: ['update-waits', 'map-waits', 'refusal-waits', 'no-early-answers', 'even-update-waits'],
       part: 'replication',

@@ -198,6 +198,20 @@ export const replicationAssertions: readonly Assertion[] = [
     "print([x.tester_getversion('h') for x in s])",
   ),
   replication(
+    'cut-stands-still',
+    0.5,
+    'the versions of a follower whose links are cut do not move',
+    'Replicating state to the followers and recovering from leader failure',
+    '# only the grader can cut links: run it with --only cut-stands-still',
+  ),
+  replication(
+    'cut-update-waits',
+    0.5,
+    'a leader whose links are all cut acknowledges no update',
+    majority,
+    '# only the grader can cut links: run it with --only cut-update-waits',
+  ),
+  replication(
     'even-update-waits',
     0.25,
     'with two of four servers crashed no update is acknowledged',

@@ -37,9 +37,13 @@ function isSameRubric(
   rubric: Rubric,
 ): boolean {
   const defaults = defaultRubric(rubric.assignment).weights;
+  // An assertion or a part that the stored results lack has counted nothing in them.
+  const knownCaps = rubric.caps.map((cap) =>
+    'ifFails' in cap ? { ...cap, ifFails: cap.ifFails.filter((id) => id in weights) } : cap,
+  );
   return (
-    isDeepStrictEqual([capMode, points, caps], [rubric.capMode, rubric.points, rubric.caps]) &&
-    // An assertion that the stored results lack has counted nothing in them.
+    isDeepStrictEqual([capMode, caps], [rubric.capMode, knownCaps]) &&
+    Object.entries(rubric.points).every(([part, worth]) => worth === (points[part] ?? 0)) &&
     Object.entries(rubric.weights).every(([id, weight]) =>
       id in weights ? weight === weights[id] : weight === 0 || weight === defaults[id],
     )

@@ -13,7 +13,7 @@ const MARGIN_MS = 3_000;
 /** No scenario starts with less time than this. */
 const SCENARIO_MS = 5_000;
 /** No random round starts after this time of the run, or after this time of random rounds. */
-const RANDOM_MS = { until: 148_000, most: 15_000 };
+const RANDOM_MS = { until: 154_000, most: 15_000 };
 /** A later run of `--best-of` needs this much more than its duration, because its last step must be sure to fit. */
 const RERUN_MARGIN_MS = 15_000;
 

@@ -49,13 +49,19 @@ export function idle(limits: IdleLimits): Step {
       const rpcs = most(rates, ({ rpcs: rate }) => rate);
       for (const { id, rpcs: rate } of rates)
         harness.trace.note(`server ${id} received ${rate.toFixed(1)} calls a second`);
-      results.check(
-        'few-rpcs',
-        rpcs.value > limits.rpcsPerSecond
-          ? `Server ${rpcs.id} received ${rpcs.value.toFixed(1)} calls a second from the others; ${limits.rpcsPerSecond} are allowed.`
-          : undefined,
-        `At most ${rpcs.value.toFixed(1)} calls a second to one server; ${limits.rpcsPerSecond} are allowed.`,
-      );
+      if (!harness.cluster.network.wasUsed)
+        results.notReached(
+          ['few-rpcs'],
+          'No server has called another one at its address in the config file.',
+        );
+      else
+        results.check(
+          'few-rpcs',
+          rpcs.value > limits.rpcsPerSecond
+            ? `Server ${rpcs.id} received ${rpcs.value.toFixed(1)} calls a second from the others; ${limits.rpcsPerSecond} are allowed.`
+            : undefined,
+          `At most ${rpcs.value.toFixed(1)} calls a second to one server; ${limits.rpcsPerSecond} are allowed.`,
+        );
       harness.trace.takeNotes();
       await checkProcessorUse(harness, results, use);
       const lines = most(rates, ({ lines: rate }) => rate);

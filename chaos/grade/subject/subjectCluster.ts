@@ -7,6 +7,7 @@ import { ProxiedCluster } from '../../cluster/proxiedCluster.js';
 import type { ServerId } from '../../../lab/kit/runRecord.js';
 import { UsageError } from '../../flags.js';
 import { MachineError, requireShell } from '../../prerequisites.js';
+import { Network } from '../network/network.js';
 import { Timeline } from '../timeline/timeline.js';
 import { Trace } from '../timeline/trace.js';
 import { requireNoListener } from './ports.js';
@@ -29,7 +30,7 @@ export interface SubjectClusterOptions {
   /** The factor by which all time limits are stretched on this machine. */
   readonly allowance: number;
   /**
-   * Whether servers reach each other through proxies that count and record what they send. Without proxies, each gets a second
+   * Whether servers reach each other through proxies, which the grader controls. Without proxies, each gets a second
    * port for its peers.
    */
   readonly counts?: boolean;
@@ -43,6 +44,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   epoch = 0;
   readonly timeline: Timeline;
   readonly trace: Trace;
+  readonly network: Network;
   private readonly deathReports: string[] = [];
   /** Those of the servers that have not been started again. */
   private readonly lastingDeaths = new Map<ServerId, string>();
@@ -53,8 +55,10 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   private constructor(
     private readonly options: SubjectClusterOptions,
     ports: readonly number[],
-    /** By caller and callee: the ports of the proxies, or those on which the servers talk to each other. */
+    /** By server, its own port and those of its proxies to the others. Empty without proxies. */
     private readonly routes: readonly (readonly number[])[],
+    /** By server, the port on which it may listen for its peers. Empty with proxies. */
+    readonly peerPorts: readonly number[],
   ) {
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-grade-'));
     const route =
@@ -62,6 +66,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     super(ports, route, { host: 'localhost', folder, dataRoot: undefined }, options.logDir);
     this.timeline = new Timeline(options.size);
     this.trace = new Trace(this.timeline);
+    this.network = new Network(routes, this.timeline);
     const { memoryMb } = options.submission.confinement;
     if (memoryMb !== undefined) this.memoryWatch = new MemoryWatch(() => this.latest.values(), memoryMb);
   }
@@ -70,28 +75,27 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   static async prepare(options: SubjectClusterOptions): Promise<SubjectCluster> {
     const { size, logDir, submission, counts = true } = options;
     mkdirSync(logDir, { recursive: true });
-    const ports = await freePorts(size + (counts ? size * size : size));
-    const own = submission.ports?.slice(0, size) ?? ports.slice(0, size);
+    const routes = counts ? await chooseRoutes(size) : [];
+    const spare = counts ? [] : await freePorts(2 * size);
+    const own = counts
+      ? routes.map((ports, id) => ports[id] ?? 0)
+      : (submission.ports ?? spare).slice(0, size);
     if (own.length < size)
       throw new UsageError(`--ports names ${own.length} ports, and ${size} servers are started`);
     await Promise.all(own.map(requireNoListener));
-    // Each ordered pair of servers has a proxy of its own, so that the sender of a message is known.
-    const routes = own.map((_, from) => ports.slice(size * (counts ? from + 1 : 1)).slice(0, size));
-    const cluster = new SubjectCluster(options, own, routes);
+    const cluster = new SubjectCluster(options, own, routes, spare.slice(size));
     // The traceback of an earlier run must not explain a failure of this one.
     for (const id of cluster.ids) rmSync(cluster.log(id).file, { force: true });
     letRead(cluster.layout.folder, submission.confinement);
-    if (counts) await cluster.startProxies();
+    for (const link of cluster.network.links) {
+      cluster.addProxy(link.callee, link);
+      await link.listen();
+    }
     return cluster;
   }
 
   get allowance(): number {
     return this.options.allowance;
-  }
-
-  /** By id, one port for each server at which all its peers can reach it. The sender of such a message is not known. */
-  get peerPorts(): number[] {
-    return this.routes.map((ports, id) => ports[id] ?? 0);
   }
 
   process(server: ServerId): SubjectProcess | undefined {
@@ -113,8 +117,8 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     const line = shellLine(start, {
       id: server,
       configFile: this.writeConfigOf(server),
-      ports: this.ports,
-      peerPorts: this.peerPorts,
+      ports: this.routes[server] ?? this.ports,
+      peerPorts: this.routes[server] ?? this.peerPorts,
       dir: home,
     });
     const started = SubjectProcess.start(line, { cwd, home, confinement, logFile: this.log(server).file });
@@ -212,14 +216,6 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     rmSync(this.layout.folder, { recursive: true, force: true, maxRetries: 5 });
   }
 
-  private async startProxies(): Promise<void> {
-    for (const [caller, ports] of this.routes.entries())
-      for (const [callee, port] of ports.entries())
-        await this.startProxy(callee, port, (...chunk) => {
-          if (caller !== callee) this.timeline.traffic.record({ caller, callee }, ...chunk);
-        });
-  }
-
   private recordIfRunning(server: ServerId, kind: 'kill' | 'pause' | 'resume'): void {
     if (this.latest.get(server)?.isRunning === true) this.timeline.recordFault(server, kind);
   }
@@ -243,6 +239,15 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     giveToUser(folder, this.options.submission.confinement);
     return folder;
   }
+}
+
+/**
+ * The ports of each server's config file. Each ordered pair of servers has a proxy of its own, so that the sender of a message is
+ * known. The ports ascend in every file, because a server may number its peers by sorting their addresses.
+ */
+async function chooseRoutes(size: number): Promise<number[][]> {
+  const ports = (await freePorts(size * size)).sort((one, other) => one - other);
+  return Array.from({ length: size }, (_, caller) => ports.filter((_port, place) => place % size === caller));
 }
 
 /**

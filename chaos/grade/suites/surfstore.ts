@@ -3,6 +3,7 @@ import { NO_TIME_LEFT } from '../scorecard.js';
 import { SteeredPart } from '../steering/steeredPart.js';
 import { basics, unknownMethod } from '../steps/basics.js';
 import { followerCrash, leaderCrash } from '../steps/crashes.js';
+import { cutLinks } from '../steps/cutLinks.js';
 import { idle } from '../steps/idle.js';
 import { RpcHarness } from '../steps/rpcHarness.js';
 import { manyClients } from '../steps/manyClients.js';
@@ -37,6 +38,7 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
     for (const step of [idle(run.options.limits), ...served]) await run.perform(step, harness);
   });
   if (run.isStoppedBy('starts')) return;
+  await performSeparately(run, 3, 'cut-links', cutLinks);
   await performSeparately(run, 4, 'of-4', fourServers);
   await performSeparately(run, 1, 'of-1', oneServer);
   run.oneClientMs = run.elapsedMs;

@@ -16,6 +16,7 @@ interface FaultEvent {
   readonly kind: Fault['kind'] | 'crash and restore';
   readonly servers: readonly ServerId[];
   readonly times: number;
+  readonly text: Fault['text'];
 }
 
 /** A call has two events if a fault happened while it waited, or if it waited long while other calls went on. */
@@ -54,20 +55,22 @@ export function mergeEvents<E extends CallEvent | PeerEvent>(
   faults: readonly Fault[],
   others: readonly E[],
 ): (E | FaultEvent)[] {
-  const single = faults.map(({ at, server, kind }): FaultEvent => ({
+  const single = faults.map(({ at, server, kind, text }): FaultEvent => ({
     type: 'fault',
     at,
     untilAt: at,
     kind,
     servers: [server],
     times: 1,
+    text,
   }));
   const sorted = [...single, ...others].sort((one, other) => one.at - other.at);
   return [joinServers, joinRestore, joinRepeats].reduce(foldFaults, sorted);
 }
 
 /** For example `crash servers 0 and 1`. */
-export function faultText({ kind, servers, times, untilAt }: FaultEvent, origin: number): string {
+export function faultText({ kind, servers, times, untilAt, text }: FaultEvent, origin: number): string {
+  if (text !== undefined) return text;
   if (kind === 'exit') return `${serversText(servers)} exited without being killed`;
   const repeats = times > 1 ? `, ${times} times until ${timeText(untilAt - origin)}` : '';
   return `${kind} ${serversText(servers)}${repeats}`;
@@ -103,7 +106,8 @@ function foldFaults<E extends CallEvent | PeerEvent>(
 }
 
 function joinServers(first: FaultEvent, second: FaultEvent): ReturnType<Join> {
-  const isTogether = first.kind === second.kind && second.at - first.at <= TOGETHER_MS;
+  const isTogether =
+    first.kind !== 'network' && first.kind === second.kind && second.at - first.at <= TOGETHER_MS;
   if (!isTogether || second.servers.some((server) => first.servers.includes(server))) return undefined;
   return { servers: [...first.servers, ...second.servers].sort((one, other) => one - other) };
 }

@@ -45,6 +45,19 @@ export function* splitMessages(chunks: readonly Chunk[]): Generator<Message> {
   }
 }
 
+/** The bytes of each complete HTTP request among these chunks, which may be of several connections. */
+export function wholeRequests(chunks: readonly Chunk[]): Buffer[] {
+  return [...new Set(chunks.map(({ connection }) => connection))].flatMap((connection) => {
+    const own = chunks.filter((chunk) => chunk.isRequest && chunk.connection === connection);
+    const stream = Buffer.concat(own.map(({ bytes }) => bytes));
+    let end = 0;
+    return [...splitMessages(own)].flatMap(({ size, http }) => {
+      end += size;
+      return http?.body === undefined ? [] : [stream.subarray(end - size, end)];
+    });
+  });
+}
+
 /** The body without its compression; undefined if it cannot be read. */
 export function contentOf({ headers, body }: Http): Buffer | undefined {
   const coding = headers.get('content-encoding')?.toLowerCase() ?? 'identity';

@@ -14,6 +14,8 @@ export interface Chunk {
   readonly isRequest: boolean;
   /** Whether the caller had already closed its side of the connection. */
   readonly hasCallerClosed: boolean;
+  /** Whether the grader has held it back, or is repeating it. */
+  readonly isLate?: boolean;
   readonly at: number;
   readonly bytes: Buffer;
 }
@@ -35,7 +37,7 @@ export class PeerTraffic {
   constructor(private readonly bytesMax = BYTES_MAX) {}
 
   record(
-    { caller, callee }: Pick<Chunk, 'caller' | 'callee'>,
+    link: Pick<Chunk, 'caller' | 'callee' | 'isLate'>,
     bytes: Buffer,
     isRequest: boolean,
     connection: Pick<ProxyConnection, 'hasCallerClosed'>,
@@ -45,8 +47,7 @@ export class PeerTraffic {
     const { hasCallerClosed } = connection;
     const at = performance.now();
     this.chunks.add({
-      caller,
-      callee,
+      ...link,
       connection: number,
       isRequest,
       hasCallerClosed,

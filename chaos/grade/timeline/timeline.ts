@@ -36,8 +36,10 @@ interface Answer {
 export interface Fault {
   readonly at: number;
   readonly server: ServerId;
-  /** `exit`: the process has ended without being killed. */
-  readonly kind: 'crash' | 'restore' | 'pause' | 'resume' | 'kill' | 'start' | 'exit';
+  /** `exit`: the process has ended without being killed. `network`: links of the server have changed. */
+  readonly kind: 'crash' | 'restore' | 'pause' | 'resume' | 'kill' | 'start' | 'exit' | 'network';
+  /** For `network`: what has changed, as in `cut all links of server 2`. */
+  readonly text?: string;
 }
 
 export type Condition = 'up' | 'crashed' | 'paused' | 'not running';
@@ -50,7 +52,7 @@ export class Timeline {
   /** The moments at which a check or a scenario began. */
   readonly checkStarts = [this.origin];
   readonly traffic = new PeerTraffic();
-  private readonly processFaults: Fault[] = [];
+  private readonly otherFaults: Fault[] = [];
   private readonly callsByReply = new WeakMap<object, TimedCall>();
 
   constructor(readonly size: number) {}
@@ -62,7 +64,7 @@ export class Timeline {
         ? [{ at: sentAt, server, kind }]
         : [],
     );
-    return [...hooks, ...this.processFaults].sort((one, other) => one.at - other.at);
+    return [...hooks, ...this.otherFaults].sort((one, other) => one.at - other.at);
   }
 
   /** Records a call that is being sent. */
@@ -81,8 +83,12 @@ export class Timeline {
     this.callsByReply.set(reply, call);
   }
 
-  recordFault(server: ServerId, kind: Exclude<Fault['kind'], 'crash' | 'restore'>): void {
-    this.processFaults.push({ at: performance.now(), server, kind });
+  recordFault(server: ServerId, kind: Exclude<Fault['kind'], 'crash' | 'restore' | 'network'>): void {
+    this.otherFaults.push({ at: performance.now(), server, kind });
+  }
+
+  recordNetworkChange(server: ServerId, text: string): void {
+    this.otherFaults.push({ at: performance.now(), server, kind: 'network', text });
   }
 
   /** The call that has this reply. A call of this timeline stands for itself. */
@@ -126,7 +132,7 @@ export function conditionsAt(moment: number, faults: readonly Fault[], size: num
   for (const { at, server, kind } of faults) {
     if (at > moment) break;
     const state = states[server];
-    if (state === undefined) continue;
+    if (state === undefined || kind === 'network') continue;
     if (kind === 'crash' || kind === 'restore') state.isCrashed = kind === 'crash';
     else if (kind === 'pause' || kind === 'resume') state.isPaused = kind === 'pause';
     else states[server] = { isRunning: kind === 'start', isCrashed: false, isPaused: false };

@@ -10,9 +10,7 @@ interface ProxyOptions {
   /** A timer may fire up to a millisecond early. With this option, the process sleeps for the rest of the delay. */
   readonly isNeverEarly?: boolean;
   /** Limits the bandwidth: each chunk is held until the returned promise resolves. */
-  readonly throttle?: (bytes: number, isRequest: boolean) => Promise<void>;
-  /** Sees each chunk when it is forwarded. */
-  readonly onChunk?: (chunk: Buffer, isRequest: boolean, connection: ProxyConnection) => void;
+  readonly throttle?: (bytes: number, isRequest: boolean, connection: ProxyConnection) => Promise<void>;
 }
 
 const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4));
@@ -69,7 +67,7 @@ export class ProxyConnection {
 
   private forward(from: Socket, to: Socket): Promise<void> {
     const isRequest = from === this.caller;
-    const { delayMs = 0, isNeverEarly = false, throttle, onChunk } = this.options;
+    const { delayMs = 0, isNeverEarly = false, throttle } = this.options;
     const afterHold = (action: () => void): unknown => (this.held ? this.held.push(action) : action());
     const notBefore = (dueAtMs: number, action: () => void): void => {
       if (isNeverEarly) Atomics.wait(NEVER_NOTIFIED, 0, 0, Math.max(0, dueAtMs - performance.now()));
@@ -81,13 +79,12 @@ export class ProxyConnection {
       transform: (chunk: Buffer, _encoding, next): void => {
         const send = (): void => {
           const bytes = this.filter(chunk, isRequest, this);
-          onChunk?.(bytes, isRequest, this);
           this.last = isRequest ? 'request' : 'answer';
           afterDelay(() => link.push(bytes));
           next();
         };
         if (throttle === undefined) afterHold(send);
-        else void throttle(chunk.length, isRequest).then(() => afterHold(send));
+        else void throttle(chunk.length, isRequest, this).then(() => afterHold(send));
       },
       flush: (done): unknown => afterHold(() => afterDelay(done)),
     });
@@ -174,7 +171,7 @@ export class TcpProxy {
     return chunk;
   }
 
-  private accept(caller: Socket): void {
+  protected accept(caller: Socket): void {
     const connection = new ProxyConnection(caller, this.options, this.filter.bind(this));
     if (this.isHeld) connection.hold();
     this.connections.add(connection);

@@ -63,6 +63,11 @@ const hurried: Expectations = {
   'forgets-at-crash': ['keeps-all'],
 };
 
+/** Servers that only a cut link or a late message exposes. */
+const network: Expectations = {
+  'shared-file-with-pings': ['cut-stands-still', 'cut-update-waits'],
+};
+
 /** The names of the servers in a script of `servers`. */
 export function listServers(file: string): string[] {
   const script = join(import.meta.dirname, 'servers', file);
@@ -136,6 +141,9 @@ export const subjects: Readonly<Record<string, Subject>> = {
       'batches-of-eight',
       'numbers-and-none',
       'faults-and-int64',
+      'addresses-as-names',
+      'no-timeouts',
+      'one-call-at-a-time',
     ].map((name) => [
       name,
       right('surfstore', `python3 test/chaos/grade/servers/designs.py ${name} {config} {id}`),
@@ -149,6 +157,7 @@ export const subjects: Readonly<Record<string, Subject>> = {
   ...Object.fromEntries([
     ...broken('surfstore', 'variants.py', surfstore),
     ...broken('surfstore', 'hurried.py', hurried),
+    ...broken('surfstore', 'network.py', network),
     ...broken('surfstore', 'mistakes.py', Object.fromEntries(mistakes.map((name) => [name, wrongAnswers]))),
     ...broken('keys', 'keys_variants.py', keys),
   ]),

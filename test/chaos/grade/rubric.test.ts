@@ -158,7 +158,7 @@ describe('grade: the score', () => {
   });
 
   for (const id of [
-    ...['survives-leader', 'keeps-all', 'nothing-lost'],
+    ...['survives-leader', 'keeps-all', 'nothing-lost', 'cut-stands-still', 'cut-update-waits'],
     ...['update-waits', 'map-waits', 'refusal-waits', 'no-early-answers', 'even-update-waits'],
   ])
     it(`is at most a quarter for replication when ${id} fails`, () => {
@@ -180,7 +180,7 @@ describe('grade: the score', () => {
       ['nothing-lost', 'map-waits', 'linearizable'],
     ];
     expect(failures.map((ids) => replicationBy(usual, ...ids))).to.deep.equal([1.87, 1.87, 1.87]);
-    expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.79, 1.72, 1.57]);
+    expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.8, 1.73, 1.59]);
     expect(replicationBy(scaling, 'linearizable')).to.equal(replicationBy(usual, 'linearizable'));
     expect(omittedCapsText(scaling)).to.equal('');
     expect(parsedFile(rubricText(scaling))).to.deep.equal(scaling);

@@ -7,10 +7,11 @@ import json
 import os
 import random
 import sys
+import threading
 import time
-from xmlrpc.client import Fault, Marshaller
+from xmlrpc.client import Fault, Marshaller, ServerProxy
 
-from honest import Raft
+from honest import Handler, Listener, Raft
 
 
 class WithoutEmptyEntry(Raft):
@@ -179,6 +180,58 @@ class BatchesOfEight(Raft):
         return self.log[index + 1 : index + 9]
 
 
+class AddressesAsNames(Raft):
+    """Calls itself `host:port` in requests and answers, and accepts only the names of its config file."""
+
+    def __init__(self, config, own_id):
+        super().__init__(config, own_id)
+        self.names = [f"{host}:{port}" for host, port in self.addresses]
+
+    def call(self, peer, method, request):
+        reply = super().call(peer, method, (request[0], self.names[self.id], *request[2:]))
+        return reply[:-1] if reply and reply[-1] == self.names[peer] else None
+
+    def append_entries(self, term, leader, *rest):
+        return [*super().append_entries(term, self.names.index(leader), *rest), self.names[self.id]]
+
+    def request_vote(self, term, candidate, *rest):
+        return [*super().request_vote(term, self.names.index(candidate), *rest), self.names[self.id]]
+
+
+class NoTimeouts(Raft):
+    """Waits for ever for the answer of a peer, as a `ServerProxy` does by default."""
+
+    def call(self, peer, method, request):
+        try:
+            with ServerProxy("http://%s:%d/RPC2" % self.addresses[peer], allow_none=True) as proxy:
+                return getattr(proxy.surfstore, method)(*request)
+        except Exception:
+            return None
+
+
+class KeepAliveHandler(Handler):
+    protocol_version = "HTTP/1.1"
+
+
+class OneCallAtATime(Raft):
+    """Calls its peers in turn, without timeouts, over connections that it keeps open."""
+
+    def __init__(self, config, own_id):
+        super().__init__(config, own_id)
+        self.turn = threading.Lock()
+        self.proxies = [ServerProxy("http://%s:%d/RPC2" % address, allow_none=True) for address in self.addresses]
+
+    def call(self, peer, method, request):
+        with self.turn:
+            try:
+                return None if self.crashed else getattr(self.proxies[peer].surfstore, method)(*request)
+            except Exception:
+                return None
+
+    def listen(self, address):
+        return Listener(address, requestHandler=KeepAliveHandler, logRequests=False, allow_none=True)
+
+
 DESIGNS = {
     "honest": Raft,
     "without-empty-entry": WithoutEmptyEntry,
@@ -190,6 +243,9 @@ DESIGNS = {
     "numbers-and-none": NumbersAndNone,
     "faults-and-int64": FaultsAndInt64,
     "batches-of-eight": BatchesOfEight,
+    "addresses-as-names": AddressesAsNames,
+    "no-timeouts": NoTimeouts,
+    "one-call-at-a-time": OneCallAtATime,
 }
 
 if __name__ == "__main__":
