@@ -21,16 +21,19 @@ interface Run {
 /**
  * @param pages the records of the scope at `from`, and then every later change up to the present
  * @param from the revision after which the changes are read. It is later than `to` only in a partial revert
+ * @param isCommit whether each name returns to `from`, whatever others have written between the author's changes. A commit
+ * that was imported twice would otherwise be undone to a mixture of two states
  * @throws RevertError if the name in the filter belongs to several authors
  */
 export async function authorPast(
   pages: AsyncIterable<readonly Version[]> | Iterable<readonly Version[]>,
   { of, present, ...filter }: Omit<Comparison, 'past'>,
-  { to, from }: { readonly to: number; readonly from: number },
+  { to, from, isCommit = false }: { readonly to: number; readonly from: number; readonly isCommit?: boolean },
   listener: { warning(text: string): void },
 ): Promise<Pick<Past, 'records' | 'revision' | 'authored' | 'unknown'>> {
   const matches = selectorOf(filter);
   const latest = new Map<string, NamedRecord>();
+  const initial = new Map<string, NamedRecord>();
   const runs = new Map<string, Run>();
   const kinds = new Set<string | undefined>();
   let unrecorded = 0;
@@ -42,9 +45,11 @@ export async function authorPast(
         kinds.add(author?.kind);
         const previous = latest.get(name);
         const continues = run !== undefined && isSame(run.last, previous);
-        runs.set(name, { before: continues ? run.before : previous, last: record });
+        const before = continues ? run.before : previous;
+        runs.set(name, { before: isCommit ? initial.get(name) : before, last: record });
       } else if (run !== undefined) run.next = record;
       if (revision > from && author === undefined) unrecorded += 1;
+      if (isCommit && revision <= from) initial.set(name, record);
       latest.set(name, record);
     }
   if (filter.by !== undefined && kinds.size > 1)

@@ -5,7 +5,7 @@ import { liveRecord } from '../protocol/records.js';
 import { listedBriefly } from '../util/format.js';
 import type { HistorySource } from './historySource.js';
 import { type Comparison, contentOf, type Plan, type Scope } from './plan.js';
-import { NothingFoundError, RevertError, type RevertStore } from './store.js';
+import { RevertError, type RevertStore } from './store.js';
 
 /**
  * The revision before the commit's first change. The history keeps no notes of the changes that it has discarded, so it
@@ -35,7 +35,7 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
               `If the commit began with revision ${revision}, add --to ${revision - 1} --delete-newer; otherwise import the earlier commit`,
           );
       }
-    throw new NothingFoundError(
+    throw new RevertError(
       `no change since revision ${oldest}, where the history begins, is by ${filterText(scope)}; ` +
         (similar === undefined
           ? 'see kv log --prefix'

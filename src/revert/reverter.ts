@@ -16,7 +16,7 @@ import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } f
 import { previewsOf } from './previews.js';
 import { Report, type RevertListener } from './report.js';
 import { reportSteps, StepWriter } from './steps.js';
-import { NothingFoundError, type Past, RevertError, type RevertStore } from './store.js';
+import { type Past, RevertError, type RevertStore } from './store.js';
 import { isSelective, selectionText } from './selection.js';
 
 export interface RevertRequest extends Scope {
@@ -28,6 +28,9 @@ export interface RevertRequest extends Scope {
   /** The revision of a dry run that the user has reviewed. The names that have changed since are left alone. */
   readonly from?: number;
 }
+
+/** Thrown when the scope has no name, either now or at the target. */
+export class NothingFoundError extends RevertError {}
 
 /**
  * One run of `revert` or `undelete`. Both write past versions again as new ones, so they can be reverted too. Each
@@ -63,11 +66,11 @@ export class Reverter {
     }
   }
 
-  /** Undoes all changes with the note of the request, which selects keys, or else none of them. */
+  /** Undoes all changes with the note of the request, which selects keys. It writes nothing if it finds an obstacle. */
   async revertCommit(): Promise<void> {
     const { store, request, history, report } = this;
     try {
-      const comparison = await this.compareForAuthor(await startOfCommit(store, history, request));
+      const comparison = await this.compareForAuthor(await startOfCommit(store, history, request), true);
       const plan = await this.plan(comparison);
       requireWhole(plan, comparison);
       const steps = [...plan.steps.values()];
@@ -163,13 +166,13 @@ export class Reverter {
     );
   }
 
-  private async compareForAuthor(moment: Moment): Promise<Comparison> {
+  private async compareForAuthor(moment: Moment, isCommit = false): Promise<Comparison> {
     const { store, request, history } = this;
     const compare = async (start: Moment, to?: number): Promise<Comparison> => {
       const from = await (request.isDryRun ? history.revisionOf(start) : history.hold(start));
       const scope = { ...request, present: await this.listPresent() };
       const pages = history.changes(from, scope.present.revision);
-      const past = await authorPast(pages, scope, { to: to ?? from, from }, this.report.listener);
+      const past = await authorPast(pages, scope, { to: to ?? from, from, isCommit }, this.report.listener);
       return { ...scope, past: history.pastOf(past) };
     };
     return compare(moment).catch((error: unknown) => {

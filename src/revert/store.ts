@@ -15,9 +15,6 @@ export class RevertError extends Error {
   override readonly name = 'RevertError';
 }
 
-/** Thrown when the scope has no name, or no change that is selected. */
-export class NothingFoundError extends RevertError {}
-
 type Blocks = AsyncIterable<Uint8Array>;
 
 /** The calls of the library's `MetadataClient` that a revert makes. */

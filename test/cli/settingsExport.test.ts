@@ -73,6 +73,10 @@ describe('kv export --format', () => {
     );
   });
 
+  it('writes no name that a shell would run as a command', async () => {
+    expect(await exported({ A: '1', 'bin/x': '1' }, 'env')).to.equal('A=1\nexport bin/x=1\n');
+  });
+
   it('names the keys that would not come back unchanged, and no value', async () => {
     const keys = [
       ...keysOf({ fine: 'hunter2', list: ['hunter2'], number: 1, '\udcff': 'hunter2' }),

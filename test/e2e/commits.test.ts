@@ -91,6 +91,15 @@ describe('the undo of a commit', function () {
     expect(await undo('second')).to.include({ status: 0 });
   });
 
+  it('returns all keys to one moment if the commit was imported again after another', async () => {
+    await commit('first', { a: '0', b: '0', c: '0' });
+    await commit('second', { a: '1', b: '1', c: '0' });
+    await commit('third', { a: '2', b: '1', c: '2' });
+    await commit('second', { a: '1', b: '1', c: '0' });
+    expect(await undo('second')).to.include({ status: 0 });
+    expect(await present()).to.deep.equal({ a: '0', b: '0', c: '0' });
+  });
+
   it('changes nothing if a key has another value now, and says how to undo the rest', async () => {
     await commit('first', { a: '1', b: '1' });
     await commit('second', { a: '2', b: '2' });

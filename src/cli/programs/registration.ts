@@ -1,10 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KeyRecord, Lease, MetadataClient, OperationOptions } from '../../client/index.js';
+import {
+  ClientError,
+  type KeyRecord,
+  type Lease,
+  type MetadataClient,
+  type OperationOptions,
+} from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { liveRecord } from '../../protocol/records.js';
 import { expires } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
-import { UsageError, warn } from '../shared/command.js';
+import { CommandError, UsageError, warn } from '../shared/command.js';
 
 /** The lease expires by itself, so the exit does not wait long for its revocation. */
 const REVOKE_MS = 2_000;
@@ -29,7 +35,12 @@ export class Registration {
 
   /** Resolves after the first write. @throws ClientError, CommandError */
   async begin(): Promise<void> {
-    await this.claim({});
+    await this.claim({}).catch((error: unknown) => {
+      if (!(error instanceof ClientError) || error.code !== 'denied') throw error;
+      throw new CommandError(
+        `--register needs the permission to write ${shown(this.entry.key)}: ${error.message}`,
+      );
+    });
     void this.maintain();
   }
 

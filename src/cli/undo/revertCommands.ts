@@ -9,10 +9,10 @@ import { momentText } from '../../protocol/allChanges.js';
 import { isFiltering, revertNote } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
-import { Reverter, type RevertRequest } from '../../revert/reverter.js';
+import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
 import { RevisionSet } from '../../revert/revisionSet.js';
 import type { Selection } from '../../revert/selection.js';
-import { NothingFoundError, RevertError } from '../../revert/store.js';
+import { RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
 import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
@@ -196,7 +196,8 @@ function withReverter(
       canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;
       await ledger.run(() => action(reverter, contents));
     } catch (error) {
-      output.interrupted(canUndo);
+      // A refusal before the first write leaves nothing to continue.
+      if (!(error instanceof RevertError) || ledger.undoTarget(0) !== undefined) output.interrupted(canUndo);
       if (!(error instanceof RevertError)) throw error;
       const hint =
         error instanceof NothingFoundError

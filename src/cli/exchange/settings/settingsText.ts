@@ -17,10 +17,7 @@ const DEPTH_MAX = 50;
 
 /** The text lacks the entries whose names the format cannot hold. */
 export async function writeSettings(entries: readonly Entry[], format: SettingsFormat): Promise<string> {
-  if (format === 'env')
-    return entries
-      .map(([name, value]) => (ENV_NAME.test(name) ? `${name}=${envWord(value)}\n` : ''))
-      .join('');
+  if (format === 'env') return entries.map(([name, value]) => envLine(name, value)).join('');
   const mapping = nested(entries, 0);
   if (format === 'json') return `${JSON.stringify(mapping, undefined, 2).replace(NOT_PRINTABLE, escaped)}\n`;
   const { Document, visit } = await import('yaml');
@@ -55,6 +52,12 @@ function nested(entries: readonly Entry[], depth: number): Mapping {
       typeof member === 'string' ? member : nested(member, depth + 1),
     ]),
   );
+}
+
+/** A shell would run `db/host=x` as a command, but refuses it after `export`. */
+function envLine(name: string, value: string): string {
+  if (!ENV_NAME.test(name)) return '';
+  return `${/^[A-Za-z_]\w*$/.test(name) ? '' : 'export '}${name}=${envWord(value)}\n`;
 }
 
 /** Quotes a value so that a shell expands nothing in it. An import reads a plain carriage return as a line end. */
