@@ -16,14 +16,15 @@ describe('the commands for history, plain values and leases', function () {
     await server.output('echo one | surfstore put - app/a');
     const timeOfWrite = async (): Promise<string | undefined> =>
       (await server.client.getVersions({ of: 'files', name: 'app/a' })).versions[0]?.time;
-    const time = await until('the write is dated', timeOfWrite, LONG_TIMEOUT_MS);
+    await until('the write is dated', timeOfWrite, LONG_TIMEOUT_MS);
     await server.write({ file: 'app/a', delete: true });
-    expect(await server.output('surfstore log app/a')).to.match(
-      new RegExp(`deleted.*\n.*${time}.*version 1: 1 block`),
-    );
+    const zone = 'export TZ=Asia/Kolkata';
+    const log = await server.output(`${zone}; surfstore log app/a`);
+    const time = /deleted.*\n.*│ ([\d-]+ [\d:.]+) │ version 1: 1 block/.exec(log)?.[1];
+    expect(time, log).to.be.a('string');
     expect(
       await server.output(
-        `surfstore cat app/a --at ${time}; surfstore files --prefix app/ --json --at ${time}`,
+        `${zone}; surfstore cat app/a --at '${time}'; surfstore files --prefix app/ --json --at '${time}'`,
       ),
     ).to.include('one\n{"app/a":{"version":1,');
     for (const command of ['get app/a', 'files'])
@@ -40,7 +41,7 @@ describe('the commands for history, plain values and leases', function () {
     expect(await server.output(`surfstore kv get app/v/ --prefix --at ${at}`)).to.match(
       /^.*"value":"5432".*\n.*"encoding":"base64".*\n$/,
     );
-    expect(await server.output('surfstore kv log app/v/b')).to.match(/deleted.*\n.*4 bytes/);
+    expect(await server.output('surfstore kv log app/v/b --values')).to.match(/deleted.*\n.*4 bytes/);
   });
 
   it('watch every change, and fail after a compaction', async () => {

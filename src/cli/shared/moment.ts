@@ -43,13 +43,18 @@ function withDate(text: string): string {
   return `${localTime(day.toISOString()).slice(0, 10)}T${hour.padStart(2, '0')}${rest}`;
 }
 
-/** A time in ISO 8601 as `2026-12-01 15:00:00`, in the local time zone. */
-export function localTime(time: string): string {
+/** A time in ISO 8601 as `2026-12-01 15:00:00.250`, in the local time zone. `parseMoment` reads it back. */
+export function exactLocalTime(time: string): string {
   const date = new Date(time);
   return new Date(date.getTime() - date.getTimezoneOffset() * 60_000)
     .toISOString()
-    .slice(0, 19)
+    .slice(0, -1)
     .replace('T', ' ');
+}
+
+/** The same, without the milliseconds. */
+export function localTime(time: string): string {
+  return exactLocalTime(time).slice(0, -4);
 }
 
 export function timeText(time: string): string {

@@ -19,7 +19,7 @@ import {
   showsValues,
   terminalText,
 } from '../shared/command.js';
-import { localTime, MOMENT_HELP, parseMoment } from '../shared/moment.js';
+import { exactLocalTime, MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withMetadataClient } from '../data/revisionCommands.js';
 import { addAuthorFlags, tableWithAuthors } from './authorFlags.js';
 import { backupSource, historySource, type LogSource } from './logSources.js';
@@ -82,7 +82,12 @@ async function printVersions(
     if (!matches(version)) continue;
     if (output === 'json') await printJsonLines([version]);
     const change = terminalText(changeOf(version, showsValues({ values })));
-    rows.push([attributionOf(version), String(revision), time === undefined ? '-' : localTime(time), change]);
+    rows.push([
+      attributionOf(version),
+      String(revision),
+      time === undefined ? '-' : exactLocalTime(time),
+      change,
+    ]);
     if (rows.length === limit) break;
   }
   if (!isFound) {
