@@ -1,8 +1,8 @@
-// Builds a folder for students: the tester, its documentation and the Raft page, without a solution or the answers.
+// Builds a folder for students: the tester, its documentation, a starter and the Raft page, without a solution or the answers.
 //
 //   npm run student-kit -- FOLDER
 //
-// Each file has the same path as in this tree, so the paths in scripts, messages and pages stay valid.
+// Each file but the starter has the same path as in this tree, so the paths in scripts, messages and pages stay valid.
 
 import { cpSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -27,6 +27,7 @@ const WRITTEN = {
   'README.md': `# SurfStore student kit
 
 - \`run-tester.sh\` tests your server. Start with [the guide](${GUIDE}).
+- [\`starter/server.py\`](starter/server.py) is a server without Raft, to begin with.
 - [The Raft page](dist/web/raft.html) runs a cluster in your browser.
 `,
 };
@@ -46,6 +47,7 @@ if (existsSync(kit)) {
 }
 
 for (const path of COPIED) cpSync(join(root, path), join(kit, path));
+cpSync(join(root, 'chaos/grade/starter/server.py'), join(kit, 'starter/server.py'));
 for (const [path, text] of Object.entries(WRITTEN)) writeFileSync(join(kit, path), text);
 for (const path of PAGES) removeDeadLinks(join(kit, path));
 const { metafile } = await build({

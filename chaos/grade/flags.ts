@@ -24,6 +24,7 @@ export interface GradeFlags {
   readonly gradescope?: string;
   readonly out?: string;
   readonly only?: readonly string[];
+  readonly part?: string;
   readonly seed?: number;
   readonly idleRpcsMax: number;
   readonly consistency?: Consistency;
@@ -76,6 +77,7 @@ export function addGradeFlags(command: Command): Command {
     .option('--only <ids>', 'check only these assertions, as in update-waits,map-waits', (text: string) =>
       text.split(',').map((id) => id.trim()),
     )
+    .option('--part <name>', 'check only one part of the assignment, as in election; --only overrides it')
     .option('--seed <n>', "seed of the clients' operations (default: random)", whole(0, 2 ** 32 - 1))
     .option(
       '--idle-rpcs-max <n>',
@@ -132,6 +134,24 @@ export function checkIds(ids: readonly string[] | undefined, { assertions, name 
   throw new UsageError(
     `--only: There is no assertion ${/^[\w-]+$/.test(unknown) ? unknown : shown(unknown)} for --assignment ${name}; the assertions are ${known}`,
   );
+}
+
+/**
+ * The assertions that `--part` asks for; undefined: all.
+ *
+ * @throws UsageError when the assignment has no such part
+ */
+export function idsOfPart(
+  part: string | undefined,
+  { assertions, parts, name }: Assignment,
+): readonly string[] | undefined {
+  if (part === undefined) return undefined;
+  const known = parts.map(({ id }) => id);
+  if (!known.includes(part))
+    throw new UsageError(
+      `--part: There is no part ${shown(part)} for --assignment ${name}; the parts are ${known.join(', ')}`,
+    );
+  return assertions.filter((assertion) => assertion.part === part).map(({ id }) => id);
 }
 
 function buildCommand(text: string): string {

@@ -13,7 +13,7 @@ import { disableDebuggerSignal } from '../../src/process/signals.js';
 import { gradeCourse } from './course/course.js';
 import { parseStartLines } from './course/startLines.js';
 import { courseIn } from './course/submissions.js';
-import { addGradeFlags, BUILD_LIMIT_MS, checkIds, type GradeFlags } from './flags.js';
+import { addGradeFlags, BUILD_LIMIT_MS, checkIds, idsOfPart, type GradeFlags } from './flags.js';
 import { gradeOne } from './gradeOne.js';
 import { readInputFile } from './inputFile.js';
 import { Terminal } from './output/terminal.js';
@@ -63,6 +63,7 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   const { start, ports, bestOf, gradescope } = flags;
   if (start !== undefined) checkTemplate(start, assignment.name, ports);
   checkIds(flags.only, assignment);
+  const partIds = idsOfPart(flags.part, assignment);
   if (flags.startLines !== undefined && flags.submissions === undefined)
     throw new UsageError('--start-lines requires --submissions');
   if (flags.buildLimit !== undefined && flags.build === undefined)
@@ -103,7 +104,7 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
     limits: { rpcsPerSecond: flags.idleRpcsMax },
     consistency: flags.consistency ?? assignment.consistency,
     wire: flags.wire,
-    only: flags.only,
+    only: flags.only ?? partIds,
     command: commandOf(words),
     interrupted: interruption(),
   };

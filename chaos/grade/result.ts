@@ -219,10 +219,15 @@ export function rulesOf({ rules = [] }: AssertionResult): string[] {
 }
 
 /** Says that the points are not a score, if only some assertions were tried; undefined otherwise. */
-export function triedText({ rows }: GradeResult): string | undefined {
+export function triedText({ rows, parts }: GradeResult): string | undefined {
   const tried = rows.filter(({ summary }) => summary !== NOT_ASKED);
   if (tried.length === rows.length) return undefined;
   const held = tried.filter(({ status }) => status === 'pass').length;
+  const part = parts.find(({ id }) =>
+    rows.every((row) => (row.assertion.part === id) === tried.includes(row)),
+  );
+  if (part !== undefined)
+    return `${part.title}: ${pointsText(part.points)} of ${pointsText(part.pointsMax)} points; ${held} of ${tried.length} assertions passed. The other parts were not checked.`;
   return `${tried.length} of ${rows.length} assertions checked: ${held} passed. For a score, run the grader without --only.`;
 }
 

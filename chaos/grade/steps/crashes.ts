@@ -43,7 +43,10 @@ export const followerCrash: Step = {
     'restored-is-quiet',
   ],
   async perform(harness, results) {
-    const leader = await harness.settle();
+    const leader = await harness.settle().catch(async (error: unknown) => {
+      if (error instanceof StepEnded) await checkHooksWithoutLeader(harness, results);
+      throw error;
+    });
     const [follower] = harness.followersOf(leader);
     if (follower === undefined) throw new StepEnded('There is no follower.');
     const file = harness.newFile();
@@ -81,8 +84,7 @@ export const followerCrash: Step = {
         `This needs an update while server ${follower.id} is crashed, and updatefile("${file}", 2, ["meanwhile"]) at the leader, server ${leader.id}, gave ${replyText(written)}; version 1 before it gave ${replyText(first)}.`,
         assertionOnUpdate(written),
       );
-    await checks.restores(CRASHED_FOLLOWER);
-    results.pass('restored-answers', 'restore answered, and isCrashed was False at once.');
+    await restored(results, checks);
     if (during === 2)
       results.ruleOut(
         ['catches-up'],
@@ -93,6 +95,19 @@ export const followerCrash: Step = {
     await isQuiet(harness, results);
   },
 };
+
+/** The hooks need no leader, so a server that has no elections yet can earn their points. */
+async function checkHooksWithoutLeader(harness: RpcHarness, results: StepResults): Promise<void> {
+  const server = harness.subject(0);
+  const checks = new RoleChecks(harness, results, server);
+  await crashed(results, server, checks);
+  await restored(results, checks);
+}
+
+async function restored(results: StepResults, checks: RoleChecks): Promise<void> {
+  await checks.restores(CRASHED_FOLLOWER);
+  results.pass('restored-answers', 'restore answered, and isCrashed was False at once.');
+}
 
 async function crashed(results: StepResults, follower: Subject, checks: RoleChecks): Promise<void> {
   for (const method of ['isLeader', 'isCrashed']) {

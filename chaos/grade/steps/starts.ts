@@ -25,17 +25,27 @@ export const starts: Step = {
       throw new StepEnded('No server could be started.', 'starts');
     }
     results.pass('starts', 'Server 0 listens on its port from the config file.');
-    await staysWithout(harness, results, 'alone', 1);
+    await failIfLed(harness, results, 'alone', 1);
     await harness.cluster.start(1);
-    await staysWithout(harness, results, 'two-of-five', 2);
+    await failIfLed(harness, results, 'two-of-five', 2);
     await harness.cluster.start(2);
     const first = await harness.leader();
-    if (first === undefined)
+    if (first === undefined) {
       results.fail(
         'third-elects',
         `Servers 0, 1 and 2 are running, but none of them became the leader within ${limitText(harness)}.`,
       );
-    else await isAlone(harness, results, first.leader.id, first.ms);
+      results.notReached(
+        ['alone', 'two-of-five'],
+        'There was no leader without a majority, but that counts only once a majority elects one.',
+        'third-elects',
+      );
+    } else {
+      const without = `there was no leader for ${seconds(NO_LEADER_MS)}`;
+      results.pass('alone', `Only server 0 was running; ${without}.`);
+      results.pass('two-of-five', `Only servers 0 and 1 were running; ${without}.`);
+      await isAlone(harness, results, first.leader.id, first.ms);
+    }
     await harness.cluster.start(3);
     await harness.cluster.start(4);
     if (first === undefined)
@@ -44,7 +54,7 @@ export const starts: Step = {
   },
 };
 
-async function staysWithout(
+async function failIfLed(
   harness: RpcHarness,
   results: StepResults,
   id: string,
@@ -68,13 +78,7 @@ async function staysWithout(
       `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`,
       provedIf(says.kind !== 'silent', says),
     );
-  else
-    results.check(
-      id,
-      problem,
-      `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`,
-      provedIf(true, claim),
-    );
+  else if (problem !== undefined) results.fail(id, problem, provedIf(true, claim));
 }
 
 /** Tried twice if necessary: starting processes may keep a busy machine from running the others. */

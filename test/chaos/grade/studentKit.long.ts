@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { root } from '../../../lab/cluster/program.js';
+import type { GradeResult } from '../../../chaos/grade/result.js';
 import { folderWith } from './support/folders.js';
 
 const buildKit = (folder: string): SpawnSyncReturns<string> =>
@@ -27,6 +28,7 @@ describe('grade: the kit for students', function () {
     expect(paths.filter((path) => statSync(join(kit, path)).isFile())).to.have.members([
       ...pages,
       'docs/images/grade-diagram.png',
+      'starter/server.py',
       ...['run-tester.sh', 'scripts/start.sh', 'scripts/build.sh', 'dist/chaos/grade/main.js'],
       ...['dist/web/raft.html', 'myconfig.txt', 'package.json', 'LICENSE', 'THIRD-PARTY-LICENSES'],
     ]);
@@ -58,6 +60,50 @@ describe('grade: the kit for students', function () {
     });
     expect(status, stdout + stderr).to.equal(0);
     expect(stdout).to.contain('✓ the leader takes the first version of a file');
+  });
+
+  /** Runs the kit's tester on a file that lies beside a copy of the starter. */
+  function gradeBesideStarter(
+    file: string,
+    ...flags: string[]
+  ): SpawnSyncReturns<string> & { readonly result: GradeResult } {
+    const cwd = folderWith({
+      'server.py': read('starter/server.py'),
+      'elections.py': readFileSync(join(root, 'test/chaos/grade/servers/elections.py')),
+    });
+    const args = ['--start', `python3 ${file} {config} {id}`, '--out', 'report', ...flags];
+    const run = spawnSync(join(kit, 'run-tester.sh'), args, { cwd, encoding: 'utf8' });
+    return {
+      ...run,
+      result: JSON.parse(readFileSync(join(cwd, 'report/grade.json'), 'utf8')) as GradeResult,
+    };
+  }
+
+  it('gives the starter the points for starting and for its hooks, and no others', function () {
+    this.timeout(720_000);
+    const { rows } = gradeBesideStarter('server.py').result;
+    expect(rows.filter(({ points }) => points > 0).map(({ assertion }) => assertion.id)).to.deep.equal([
+      'starts',
+      'hooks-form',
+      'crash-state',
+      'restored-answers',
+    ]);
+  });
+
+  it('gives all points of --part election to the starter with elections and no replication', function () {
+    this.timeout(720_000);
+    const { status, stdout, result } = gradeBesideStarter('elections.py', '--part', 'election');
+    expect(status, stdout).to.equal(0);
+    expect(stdout).to.contain('Leader election: 7.5 of 7.5 points');
+    for (const { assertion, status: outcome } of result.rows)
+      expect(outcome, assertion.id).to.equal(assertion.part === 'election' ? 'pass' : 'notMeasured');
+  });
+
+  it('names the parts when --part is none of them', () => {
+    const args = ['--start', 'python3 server.py {config} {id}', '--part', 'elections'];
+    const { status, stderr } = spawnSync(join(kit, 'run-tester.sh'), args, { encoding: 'utf8' });
+    expect(status).to.equal(2);
+    expect(stderr).to.contain('the parts are election, replication');
   });
 
   it('refuses Node.js 22.7.0, also without its script', () => {
