@@ -22,7 +22,7 @@ const model = new PageModel((draw) => requestAnimationFrame(draw));
 const address = new Address(model, document.getElementById('replay')?.textContent ?? undefined);
 
 function Page(): JSX.Element {
-  const { world, line, isTouring, setup, replay } = model;
+  const { world, line, highlighted, isTouring, setup, replay } = model;
   const isPresenting = settings.isPresenting.value;
   const isBare = isTouring || isPresenting;
   const compares = isCompared(model);
@@ -39,9 +39,9 @@ function Page(): JSX.Element {
       <main>
         <div class="picture">
           <div class="stage">
-            <Ring model={model} line={line} />
+            <Ring model={model} line={highlighted} />
           </div>
-          <Legend model={model} hasHighlight={line !== undefined} />
+          <Legend model={model} hasHighlight={highlighted !== undefined} />
           <Narration model={model} line={line} />
         </div>
         <div class="side" role="region" aria-label="About the run" tabIndex={0}>
@@ -54,7 +54,7 @@ function Page(): JSX.Element {
           <Menu model={model} />
           {hasLights && <Lights model={model} />}
           <Timeline model={model} />
-          {compares ? <Comparison model={model} /> : <LogsPanel model={model} line={line} />}
+          {compares ? <Comparison model={model} /> : <LogsPanel model={model} line={highlighted} />}
           {compares || <Clients model={model} />}
           {isBare || model.isRecorded || <Departures mode={setup.mode} />}
           {isBare || <Events model={model} />}

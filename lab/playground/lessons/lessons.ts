@@ -11,6 +11,7 @@ import {
   isStopped,
   play,
   waitForLeader,
+  writesIn,
   type Story,
   type StoryStep,
 } from './storyParts.js';
@@ -31,9 +32,9 @@ const read: Story = {
   steps: [
     {
       text: 'Client B writes: click server 1, then Write. Play until it is done.',
-      isDone: ({ calls }) => calls.all.some(({ client, outcome }) => client === 1 && outcome === 'done'),
-      demo: ({ calls }) =>
-        calls.all.some(({ client }) => client === 1) ? [] : [{ kind: 'request', server: 1, client: 1 }],
+      isDone: (world) => writesIn(world).some(({ client, outcome }) => client === 1 && outcome === 'done'),
+      demo: (world) =>
+        writesIn(world).some(({ client }) => client === 1) ? [] : [{ kind: 'request', server: 1, client: 1 }],
     },
     {
       text: 'Client C reads: click server 0, then Read.',
@@ -153,15 +154,15 @@ const partitionStory: Story = {
     },
     {
       text: 'Client A writes to server 0.',
-      isDone: ({ calls }) => calls.all.some(({ client }) => client === 0),
+      isDone: (world) => writesIn(world).some(({ client, server }) => client === 0 && server === 0),
       demo: () => [{ kind: 'request', server: 0, client: 0 }],
     },
     play('Play until the other side has a leader.', (world) => (leaderIn(world)?.id ?? 0) > 1),
     {
       text: 'Client B writes to the new leader. Play until it is told that it is done.',
-      isDone: ({ calls }) => calls.all.some(({ client, outcome }) => client === 1 && outcome === 'done'),
+      isDone: (world) => writesIn(world).some(({ client, outcome }) => client === 1 && outcome === 'done'),
       demo: (world) =>
-        world.calls.all.some(({ client }) => client === 1)
+        writesIn(world).some(({ client }) => client === 1)
           ? []
           : [{ kind: 'request', server: leaderIn(world)?.id ?? 2, client: 1 }],
     },
@@ -201,8 +202,8 @@ const snapshot: Story = {
   steps: [
     {
       text: 'Send the leader five requests.',
-      isDone: ({ calls, committedCount }) => calls.all.length >= 5 && committedCount >= 6,
-      demo: ({ calls }) => (calls.all.length >= 5 ? [] : [{ kind: 'request', server: 0 }]),
+      isDone: (world) => writesIn(world).length >= 5 && world.committedCount >= 6,
+      demo: (world) => (writesIn(world).length >= 5 ? [] : [{ kind: 'request', server: 0 }]),
     },
     play(
       'Play until the leader has a snapshot: the block in its log.',
@@ -246,7 +247,7 @@ const once: Story = {
     },
     {
       text: 'Client A writes.',
-      isDone: ({ calls }) => calls.all.some(({ kind }) => kind === 'write'),
+      isDone: (world) => writesIn(world).length > 0,
       demo: () => [{ kind: 'request', server: 0, client: 0 }],
     },
     play('Play until the entry is on the disks of two others, and no further.', (world) => {
@@ -254,16 +255,18 @@ const once: Story = {
       return world.views().filter(({ id, durable }) => id !== 0 && durable >= length).length >= 2;
     }),
     {
-      text: 'Stop server 0 before it hears of that. (Too late? Step back.)',
-      isDone: (world) => isStopped(world, 0) && world.calls.all.at(-1)?.outcome === 'unknown',
+      text: 'Stop server 0 before it hears of that.',
+      isDone: (world) => isStopped(world, 0) && writesIn(world).at(-1)?.outcome === 'unknown',
+      setback: (world) =>
+        writesIn(world).at(-1)?.outcome === 'done' ? 'Too late: client A has its answer.' : undefined,
       demo: () => [{ kind: 'stop', server: 0 }],
     },
     play('Play until there is a new leader.', hasLeader),
     {
       text: 'Client A tries again at the new leader: More, Retry. Play until it is done.',
-      isDone: ({ calls }) => calls.all.length >= 3 && calls.all.at(-1)?.outcome === 'done',
+      isDone: (world) => writesIn(world).length >= 2 && writesIn(world).at(-1)?.outcome === 'done',
       demo: (world) =>
-        world.calls.all.length >= 3 ? [] : [{ kind: 'retry', server: leaderIn(world)?.id ?? 1, client: 0 }],
+        writesIn(world).length >= 2 ? [] : [{ kind: 'retry', server: leaderIn(world)?.id ?? 1, client: 0 }],
     },
     {
       text: 'Save the figure.',

@@ -1,3 +1,5 @@
+import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
+import type { Entry } from '../../../src/raft/types.js';
 import { linksOf } from '../model/actions.js';
 import {
   allFollow,
@@ -11,11 +13,41 @@ import {
   isSuccessorElected,
   startAll,
   waitForLeader,
+  writesIn,
   type Story,
+  type StoryMemory,
   type StoryStep,
 } from './storyParts.js';
 import { lessons } from './lessons.js';
+import { leaderIn } from '../model/script.js';
 import { isElection } from '../model/view.js';
+import type { World } from '../model/world.js';
+
+function countRunning(world: World): number {
+  return world.views().filter(({ condition }) => condition === 'running').length;
+}
+
+function unlessTwoRun(world: World): string | undefined {
+  return countRunning(world) === 2 ? undefined : 'This step needs exactly two running servers.';
+}
+
+function unlessStillLeading(world: World, { leader }: StoryMemory): string | undefined {
+  return leaderIn(world)?.id === leader ? undefined : `Server ${leader} must still lead at this step.`;
+}
+
+/** The last write that the story's leader took must stay in its log alone. */
+function unlessEntryIsAlone(world: World, { leader }: StoryMemory): string | undefined {
+  const label = writesIn(world).findLast(({ server }) => server === leader)?.label;
+  const hasIt = (entries: readonly Entry[]): boolean => entries.some((entry) => entryLabel(entry) === label);
+  if (world.views().some(({ id, log }) => id !== leader && hasIt(log)))
+    return `Too late: ${label} has reached another server, so it may survive.`;
+  const isSent = world.flights.some(
+    ({ message }) => message.type === 'appendEntries' && hasIt(message.entries),
+  );
+  return isSent && isStopped(world, leader)
+    ? `Too late: ${label} is on its way to another server, so it may survive.`
+    : undefined;
+}
 
 /** Stops three of five; shared by the two stories that differ in their rules only. */
 const minority: readonly StoryStep[] = [
@@ -25,7 +57,11 @@ const minority: readonly StoryStep[] = [
   },
   {
     text: 'Stop the leader and two more servers, so that only two run.',
-    isDone: (world) => world.views().filter(({ condition }) => condition === 'running').length === 2,
+    isDone: (world) => countRunning(world) === 2,
+    setback: (world) => {
+      if (countRunning(world) > 2) return undefined;
+      return hasLeader(world) ? 'The leader still runs, but must be one of the three.' : unlessTwoRun(world);
+    },
     demo: (_world, { leader }) => [0, 1, 2].map((step) => ({ kind: 'stop', server: (leader + step) % 5 })),
   },
 ];
@@ -80,20 +116,28 @@ export const stories: readonly Story[] = [
       {
         text: 'Send a request to the leader: click it, then Write.',
         isDone: hasNewRequest,
+        setback: unlessStillLeading,
         demo: askLeader,
       },
       {
         text: 'Play until the operation is committed on all five servers: solid borders everywhere.',
         isDone: (world) => isLastCommittedOn(world, 5),
+        setback: unlessStillLeading,
       },
-      { text: 'Send the leader a new request.', isDone: hasNewRequest, demo: askLeader },
+      {
+        text: 'Send the leader a new request.',
+        isDone: hasNewRequest,
+        setback: unlessStillLeading,
+        demo: askLeader,
+      },
       { text: 'Save the figure.', figure: 'task1_q2_1.PNG' },
       {
         text: 'Stop the leader before its entry has reached anybody.',
         isDone: (world, { leader }) => isStopped(world, leader),
+        setback: unlessEntryIsAlone,
         demo: (_world, { leader }) => [{ kind: 'stop', server: leader }],
       },
-      { text: 'Play until there is a new leader.', isDone: isSuccessorElected },
+      { text: 'Play until there is a new leader.', isDone: isSuccessorElected, setback: unlessEntryIsAlone },
       { text: 'Send the new leader a request.', isDone: hasNewRequest, demo: askLeader },
       {
         text: 'Resume the leader of the earlier term.',
@@ -124,6 +168,7 @@ export const stories: readonly Story[] = [
         isDone: (world, { term }) =>
           world.views().every((view) => view.condition !== 'running' || view.term >= term + 3) &&
           areVotesCounted(world),
+        setback: unlessTwoRun,
       },
       { text: 'Save the figure.', figure: 'task1_q3_1.PNG' },
       {
@@ -157,8 +202,7 @@ export const stories: readonly Story[] = [
       },
       {
         text: 'Send the cut-off leader a request: it takes it, and its client waits.',
-        isDone: ({ calls }, memory) =>
-          calls.all.slice(memory.calls).some(({ server }) => server === memory.leader),
+        isDone: (world, { calls, leader }) => writesIn(world, calls).some(({ server }) => server === leader),
         demo: (_world, { leader }) => [{ kind: 'request', server: leader }],
       },
       { text: 'Play until the other four have a leader of their own.', isDone: isSuccessorElected },
@@ -199,6 +243,7 @@ export const stories: readonly Story[] = [
           const stopped = events.findLast(({ kind }) => kind === 'fault');
           return stopped !== undefined && nowMs > stopped.atMs + 6000;
         },
+        setback: unlessTwoRun,
       },
       {
         text: 'Resume all servers.',

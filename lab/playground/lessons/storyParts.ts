@@ -1,6 +1,7 @@
 import type { Entry, NodeId } from '../../../src/raft/types.js';
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { type Action, linksOf } from '../model/actions.js';
+import type { ObservedCall } from '../model/calls.js';
 import { type Script, leaderIn } from '../model/script.js';
 import type { WorldSetup } from '../model/setup.js';
 import type { World } from '../model/world.js';
@@ -22,6 +23,8 @@ export type StoryStep =
       readonly heading?: string;
       readonly idea?: string;
       readonly isDone: (world: World, memory: StoryMemory) => boolean;
+      /** Says how the run has departed from the story. As long as it has, the step is not done. */
+      readonly setback?: (world: World, memory: StoryMemory) => string | undefined;
       /** Does the step for its reader, at once or whenever it has not come true; without it time alone is needed. */
       readonly demo?: (world: World, memory: StoryMemory) => readonly Action[];
     }
@@ -69,9 +72,14 @@ export function allFollow(world: World): boolean {
   );
 }
 
-/** Whether the write of the last call is committed on this many servers. */
+/** The writes that were not refused, from this call on. */
+export function writesIn({ calls }: World, from = 0): ObservedCall[] {
+  return calls.all.slice(from).filter(({ kind, outcome }) => kind === 'write' && outcome !== 'refused');
+}
+
+/** Whether the last write is committed on this many servers. */
 export function isLastCommittedOn(world: World, servers: number): boolean {
-  const label = world.calls.all.at(-1)?.label;
+  const label = writesIn(world).at(-1)?.label;
   const holders = world
     .views()
     .filter(({ log, commitIndex }) =>
@@ -80,10 +88,10 @@ export function isLastCommittedOn(world: World, servers: number): boolean {
   return label !== undefined && holders.length >= servers;
 }
 
-/** Whether a client has asked the leader since the last step, and its entry waits to be committed. */
+/** Whether a client has sent the leader a write since the last step. */
 export function hasNewRequest(world: World, { calls }: StoryMemory): boolean {
   const leader = leaderIn(world);
-  return leader !== undefined && world.calls.all.slice(calls).some(({ server }) => server === leader.id);
+  return leader !== undefined && writesIn(world, calls).some(({ server }) => server === leader.id);
 }
 
 export function isSuccessorElected(world: World, memory: StoryMemory): boolean {

@@ -83,8 +83,23 @@ export class StoryRun {
     while (this.done < doneMax && this.done === this.marks.length) {
       const { step } = this;
       if (step === undefined || 'figure' in step || !step.isDone(world, this.memory)) return;
+      if (this.setbackIn(world) !== undefined) return;
       this.finish(world);
     }
+  }
+
+  /** Why the step that is due cannot count, if the run has departed from the story. */
+  setbackIn(world: World): string | undefined {
+    const { step } = this;
+    return step !== undefined && 'setback' in step ? step.setback(world, this.memory) : undefined;
+  }
+
+  /** Goes back to the moment at which the step became due, and undoes all actions from that moment on. */
+  retry(history: History): void {
+    const position = this.markOf(this.done - 1) ?? 0;
+    history.undoFrom(position);
+    this.moveTo(position - 1);
+    this.fork();
   }
 
   moveTo(position: number): void {

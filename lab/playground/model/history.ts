@@ -144,9 +144,22 @@ export class History {
   /** Does it now. In the past it begins another future; the one that was seen is kept. */
   act(action: Action): void {
     const at = this.run.position;
-    if (this.future.end > at || this.future.actions.length > this.run.performed) this.fork(at);
+    if (this.future.end > at || this.future.actions.length > this.run.performed)
+      this.fork(at, this.actions.slice(0, this.run.performed));
     this.future.actions.push({ at, action });
     this.run.performDue(this.future.actions);
+  }
+
+  /** Begins another future at this position, without the actions from there on; the one that was seen is kept. */
+  undoFrom(position: number): void {
+    this.fork(
+      position,
+      this.actions.filter(({ at }) => at < position),
+    );
+    this.checkpoints.park(this.run);
+    this.run = this.checkpoints.take(this.actions, position);
+    this.run.performDue(this.actions);
+    this.seek(position);
   }
 
   /** Goes to the last moment that was seen in another future. */
@@ -160,14 +173,14 @@ export class History {
     this.seek(future.end);
   }
 
-  private fork(at: number): void {
-    const { id, actions, marks } = this.future;
+  private fork(at: number, actions: PlacedAction[]): void {
+    const { id, marks } = this.future;
     this.future = {
       id: this.count,
       parent: id,
       forkAt: at,
       end: at,
-      actions: actions.slice(0, this.run.performed),
+      actions,
       marks: marks.filter((mark) => mark <= at),
     };
     this.count += 1;

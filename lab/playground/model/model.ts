@@ -116,6 +116,16 @@ export class PageModel {
     return this.isStepping ? lineAt(this.world, true, hasLogs) : playedLineAt(this.world, hasLogs);
   }
 
+  /** The sentence whose servers and entry are highlighted: none while a caption stands in its place. */
+  get highlighted(): NarrationLine | undefined {
+    return this.caption === undefined ? this.line : undefined;
+  }
+
+  /** How the run has departed from its story, if it has. */
+  get setback(): string | undefined {
+    return this.history && this.story?.setbackIn(this.history.world);
+  }
+
   /** Whether the tour leads, which allows one action at a time. */
   get isTouring(): boolean {
     return this.story?.story.id === tour.id && !this.story.isEnded;
@@ -326,6 +336,14 @@ export class PageModel {
     this.seek(position);
   }
 
+  /** Undoes what has led to a setback. */
+  retryStep(): void {
+    const { history, story } = this;
+    if (history === undefined || story === undefined) return;
+    story.retry(history);
+    this.show({ history, story });
+  }
+
   guess(guess: number): void {
     if (this.story !== undefined) this.story.guess = guess;
     this.changed();
@@ -349,6 +367,7 @@ export class PageModel {
       this.notice.value = 'This run is over: it can be looked at, and nothing can be done to it.';
       return;
     }
+    if (this.isHeldForFigure()) return;
     const done = story?.done;
     this.begin();
     story?.fork();
@@ -363,7 +382,7 @@ export class PageModel {
 
   goTo(branch: number): void {
     const { history, story, topic } = this;
-    if (history === undefined) return;
+    if (history === undefined || this.isHeldForFigure()) return;
     story?.fork();
     history.goTo(branch);
     this.held = { history, story, topic: topic && { ...topic, isFilm: false } };
@@ -394,7 +413,7 @@ export class PageModel {
   }
 
   play(): void {
-    if (this.isHeldForFigure()) return;
+    if (this.isHeldForFigure() || (this.held.film === undefined && this.leaveTimeToTour())) return;
     if (this.isOver) this.seek(0);
     this.begin();
     this.isPlaying.value = true;
@@ -424,7 +443,7 @@ export class PageModel {
 
   /** To the next moment about which there is something to say. */
   step(): void {
-    if (this.isHeldForFigure()) return;
+    if (this.isHeldForFigure() || this.leaveTimeToTour()) return;
     this.begin();
     const { history } = this.held;
     if (!this.stepUntilTold(() => history.step()))
@@ -435,6 +454,10 @@ export class PageModel {
   }
 
   stepBack(): void {
+    if (this.isTouring) {
+      this.previousStep();
+      return;
+    }
     const { history } = this.held;
     this.stepUntilTold(() => {
       history.stepBack();
@@ -445,6 +468,7 @@ export class PageModel {
 
   /** Goes on until a message arrives. */
   toMessage(): void {
+    if (this.leaveTimeToTour()) return;
     const { delivered } = this.world;
     this.goOnUntil((world) => world.delivered > delivered, 2000, 'No message arrives for a long time.');
     this.isStepping = true;
@@ -453,6 +477,7 @@ export class PageModel {
 
   /** Goes on until a server is elected. */
   toElection(): void {
+    if (this.leaveTimeToTour()) return;
     const known = this.world.events.length;
     const isWon = (world: Scene): boolean => world.events.slice(known).some(isElection);
     this.goOnUntil(isWon, 12_000, 'No election is coming: the leader stays, or no majority is in touch.');
@@ -503,6 +528,20 @@ export class PageModel {
     return isHeld;
   }
 
+  /**
+   * Each screen of the tour describes one moment, so time passes only in the film from one screen to the next.
+   *
+   * @returns whether the tour leads, and has answered the wish to go on
+   */
+  private leaveTimeToTour(): boolean {
+    const { story } = this;
+    if (story === undefined || !this.isTouring) return false;
+    if (this.film !== undefined) this.skip();
+    else if (story.isWaiting) this.showStep();
+    else this.notice.value = `Time waits for you. ${story.step?.text ?? ''}`;
+    return true;
+  }
+
   /** @returns false when a move came to nothing */
   private stepUntilTold(move: () => boolean): boolean {
     this.isStepping = true;
@@ -548,11 +587,13 @@ export class PageModel {
     const stop = this.isRecorded ? history.end : this.nextStop();
     const { violation } = history.world;
     const done = story?.done;
+    const { setback } = this;
     for (let event = 0; event < FRAME_EVENTS_MAX && history.world.nowMs < this.drawnMs; event += 1) {
       const isSeen = history.next();
       const { world } = history;
       if (history instanceof History) story?.look(history.world);
       if (world.position === stop || world.violation !== violation) return false;
+      if (setback === undefined && this.setback !== undefined) return false;
       if (story?.done !== done && (story?.isWaiting !== true || story.story.id === tour.id)) return false;
       this.restMs = waitsForReader && isSeen ? readingMs(world, this.has('logs')) : 0;
       if (this.restMs > 0) break;
@@ -563,7 +604,11 @@ export class PageModel {
   private changed(): void {
     const { history, story, film } = this.held;
     if (history instanceof History && story !== undefined && story.guess !== null) story.look(history.world);
-    if (story?.figure !== undefined) this.isPlaying.value = false;
+    if (story?.figure !== undefined) {
+      this.isPlaying.value = false;
+      // The slider, or a step after going back, may have passed the moment of the figure.
+      history.seek(story.markOf(story.done - 1) ?? 0);
+    }
     // The film of a step is over once it has been seen; that of a bug can be gone through again.
     if (story !== undefined && film !== undefined && history.world.position >= film.end)
       this.held = { history, story };

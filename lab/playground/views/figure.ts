@@ -1,3 +1,4 @@
+import { bugs } from '../../sim/bugs.js';
 import type { PageModel } from '../model/model.js';
 import { seconds } from '../../../src/dashboard/format.js';
 
@@ -32,22 +33,36 @@ const painted = [
 
 /** Saves the picture of this moment under a name that ends in .png or .svg, in any case of letters. */
 export async function saveFigure(model: PageModel, name: string): Promise<void> {
-  const svg = await figureOf(model);
+  const link = await model.link();
+  const svg = inLightColours(() => figureOf(model, link));
   const picture = new Blob([svg], { type: 'image/svg+xml' });
   download(name, /\.png$/i.test(name) ? await rasterOf(picture) : picture);
 }
 
-async function figureOf(model: PageModel): Promise<string> {
-  const { world } = model;
-  const { seed, servers, mode } = model.setup;
-  const link = await model.link();
-  const { replay } = model;
-  const recorded = model.run === undefined ? 'a trace of the model checker' : 'a run of the simulator';
-  const played = model.isRecorded ? recorded : 'as shipped';
-  const rules = mode === 'paper' ? 'as in the paper' : played;
+/** Figures are printed and handed in. The browser draws nothing before the page has its own colours again. */
+function inLightColours(draw: () => string): string {
+  const { style } = document.documentElement;
+  style.colorScheme = 'light';
+  try {
+    return draw();
+  } finally {
+    style.colorScheme = '';
+  }
+}
+
+function rulesOf({ setup: { bug, mode }, run, isRecorded }: PageModel): string {
+  if (bug !== undefined) return `with the bug “${bugs.find(({ id }) => id === bug)?.title ?? bug}”`;
+  if (mode === 'paper') return 'as in the paper';
+  if (!isRecorded) return 'as shipped';
+  return run === undefined ? 'a trace of the model checker' : 'a run of the simulator';
+}
+
+function figureOf(model: PageModel, link: string): string {
+  const { world, replay } = model;
+  const { seed, servers } = model.setup;
   const caption =
     replay === undefined
-      ? `Raft, ${rules} · ${servers} servers · seed ${seed} · event ${world.position} · ${seconds(world.nowMs)}`
+      ? `Raft, ${rulesOf(model)} · ${servers} servers · seed ${seed} · event ${world.position} · ${seconds(world.nowMs)}`
       : `${servers} real servers · the chaos monkey: ${replay.scenario}, seed ${seed} · ${seconds(world.nowMs)}`;
   const ring = copyOf('ring', MARGIN, 10, RING, RING);
   const beside = replay === undefined ? 'logs' : 'timeline';

@@ -78,9 +78,16 @@ export function StoryPanel({ model }: { model: PageModel }): JSX.Element | null 
   );
 }
 
+function labelOf({ isTouring, setback }: PageModel, { isWaiting }: StoryRun, step: StoryStep): string {
+  if ('figure' in step) return `Save ${step.figure}`;
+  if (setback !== undefined) return 'Go back and try again';
+  if (!isTouring) return 'Show me this step';
+  return isWaiting ? `▶ ${step.text}` : 'Do it for me';
+}
+
 function Step({ model, run, step }: StoryProps & { step: StoryStep }): JSX.Element {
   const { heading, idea } = 'figure' in step ? {} : step;
-  const { isTouring } = model;
+  const { isTouring, setback } = model;
   // A screen of the tour that only needs time has its task on the button.
   const isOnButton = isTouring && run.isWaiting;
   return (
@@ -101,23 +108,21 @@ function Step({ model, run, step }: StoryProps & { step: StoryStep }): JSX.Eleme
             <Prose text={isTouring && model.film !== undefined ? 'Now watch.' : step.text} />
           </p>
         )}
+        {setback !== undefined && (
+          <p class="broken-text">
+            <Prose text={setback} />
+          </p>
+        )}
       </div>
       <div class="buttons">
         <FilmButtons
           model={model}
-          label={
-            'figure' in step
-              ? `Save ${step.figure}`
-              : isOnButton
-                ? `▶ ${step.text}`
-                : isTouring
-                  ? 'Do it for me'
-                  : 'Show me this step'
-          }
+          label={labelOf(model, run, step)}
           primary={isOnButton || !isTouring}
           press={() => {
             if ('figure' in step) void saveFigure(model, step.figure).then(() => model.figureSaved());
-            else model.showStep();
+            else if (setback === undefined) model.showStep();
+            else model.retryStep();
           }}
         />
         {'figure' in step && <Button label="Skip it" press={() => model.figureSaved()} />}

@@ -23,8 +23,9 @@ async function tabTo(page: Page, target: Locator): Promise<void> {
   throw new Error('the Tab key does not lead there');
 }
 
+const mouse: Hand = { options: {}, press: (_page, target) => target.click() };
 const hands: Readonly<Record<string, Hand>> = {
-  mouse: { options: {}, press: (_page, target) => target.click() },
+  mouse,
   touch: {
     options: { viewport: { width: 390, height: 844 }, hasTouch: true },
     press: (_page, target) => target.tap(),
@@ -108,8 +109,12 @@ class Reader {
   }
 
   async figure(): Promise<Figure> {
+    return readFigure(await this.svg());
+  }
+
+  async svg(): Promise<string> {
     const svg = await this.download(() => behind(this.page, 'More', 'Figure (SVG)'));
-    return readFigure(readFileSync(await svg.path(), 'utf8'));
+    return readFileSync(await svg.path(), 'utf8');
   }
 
   private async download(press: () => Promise<void>): Promise<Download> {
@@ -255,6 +260,42 @@ describe('the exercises, played to their ends in Chromium', function () {
     if (!(await raft.begin())) this.skip();
   });
   after(() => raft.end());
+
+  it('a step that has gone wrong says so, and its button leads back', async () => {
+    const page = await raft.open();
+    const reader = new Reader(page, mouse);
+    await reader.begin('3 · Two of five', 'One of them leads');
+    await reader.playTo('Stop the leader and two more');
+    const leader = await reader.leader();
+    for (const step of [1, 2, 3]) await reader.on((leader + step) % 5, 'Stop');
+    expect(await page.locator('.story').innerText()).to.contain('The leader still runs');
+    await reader.press('Go back and try again');
+    expect((await reader.figure()).servers.filter(isDown)).to.deep.equal([]);
+    await page.close();
+  });
+
+  it('a figure is the same in dark mode, which stays on', async () => {
+    const page = await raft.freePlay();
+    const reader = new Reader(page, mouse);
+    await page.keyboard.press('e');
+    const light = await reader.svg();
+    await page.emulateMedia({ colorScheme: 'dark' });
+    const background = (): Promise<string> =>
+      page.evaluate('getComputedStyle(document.body).backgroundColor');
+    const dark = await background();
+    expect(await reader.svg()).to.equal(light);
+    expect(await background()).to.equal(dark);
+    await page.close();
+  });
+
+  it('the figure of a run with a bug names the bug', async () => {
+    const page = await raft.freePlay();
+    await behind(page, 'Break it', 'A stale read');
+    expect(await new Reader(page, mouse).svg())
+      .to.contain('Raft, with the bug “A leader reads without asking”')
+      .and.not.contain('as in the paper');
+    await page.close();
+  });
 
   for (const [way, hand] of Object.entries(hands)) {
     it(`the first five minutes by ${way}, from the first screen on`, async () => {
