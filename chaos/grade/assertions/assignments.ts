@@ -2,6 +2,7 @@ import type { Assignment, AssignmentName } from './assertion.js';
 import { electionAssertions } from './election.js';
 import { keysAssignment } from './keys.js';
 import { messagesAssignment } from './messages.js';
+import { networkAssertions } from './network.js';
 import { replicationAssertions } from './replication.js';
 
 /** "Fault-tolerant SurfStore metadata": XML-RPC, and hooks that crash servers. */
@@ -10,8 +11,9 @@ const surfstoreAssignment: Assignment = {
   parts: [
     { id: 'election', title: 'Leader election', points: 7.5 },
     { id: 'replication', title: 'Replication', points: 7.5 },
+    { id: 'network', title: 'Network faults', points: 0 },
   ],
-  assertions: [...electionAssertions, ...replicationAssertions],
+  assertions: [...electionAssertions, ...replicationAssertions, ...networkAssertions],
   caps: [
     // Servers that never elect a leader also elect none without a majority, and silent ones say nothing wrong.
     { unless: 'third-elects', part: 'election', share: 0.2 },

@@ -37,20 +37,24 @@ export class Network {
     return this.links.some(({ requests, refusals }) => requests + refusals > 0);
   }
 
-  linksOf({ from, to }: Route): PeerLink[] {
-    return this.links.filter(
-      ({ caller, callee }) => caller === (from?.id ?? caller) && callee === (to?.id ?? callee),
-    );
+  link(from: Host, to: Host): PeerLink {
+    const [link] = this.linksOf({ from, to });
+    if (link === undefined) throw new Error(`there is no link ${routeText({ from, to })}`);
+    return link;
   }
 
   isolate(server: Host): void {
-    for (const link of this.linksAround(server)) link.cut();
+    for (const link of [...this.linksOf({ from: server }), ...this.linksOf({ to: server })]) link.cut();
     this.timeline.recordNetworkChange(server.id, `cut all links of server ${server.id}`);
   }
 
-  rejoin(server: Host): void {
-    for (const link of this.linksAround(server)) link.isCut = false;
-    this.timeline.recordNetworkChange(server.id, `repair all links of server ${server.id}`);
+  /** Ends all cuts, and delivers all held messages. */
+  heal(): void {
+    this.timeline.recordNetworkChange(0, 'let all calls pass again');
+    for (const link of this.links) {
+      link.isCut = false;
+      link.deliverMessages();
+    }
   }
 
   cut(route: Route): void {
@@ -81,12 +85,14 @@ export class Network {
     const requests = wholeRequests(chunks).slice(0, REPEATS_MAX);
     if (requests.length === 0) return false;
     this.record(route, `repeat ${counted(requests.length, 'earlier request')} ${routeText(route)}`);
-    for (const link of this.linksOf(route)) for (const request of requests) await link.repeat(request);
+    for (const request of requests) await this.link(route.from, route.to).repeat(request);
     return true;
   }
 
-  private linksAround(server: Host): PeerLink[] {
-    return [...this.linksOf({ from: server }), ...this.linksOf({ to: server })];
+  private linksOf({ from, to }: Route): PeerLink[] {
+    return this.links.filter(
+      ({ caller, callee }) => caller === (from?.id ?? caller) && callee === (to?.id ?? callee),
+    );
   }
 
   private record({ from, to }: Route, text: string): void {

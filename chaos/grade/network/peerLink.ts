@@ -7,6 +7,8 @@ import { AddressTranslator } from './addressTranslator.js';
 
 /** The time for a server to answer a repeated request. */
 const REPEAT_MS = 1_000;
+/** Python's XML-RPC client retries a call at once if its connection is reset. */
+const RETRY_MS = 100;
 
 /** One end of a link. */
 interface LinkEnd {
@@ -36,13 +38,32 @@ interface Stream {
 export class PeerLink extends TcpProxy {
   readonly caller: ServerId;
   readonly callee: ServerId;
-  /** How many answers have begun to pass. */
+  /** How many answers have begun to pass to a caller that was still waiting. */
   answers = 0;
-  /** How many connections the cuts have refused. */
+  /** How many calls the cuts have refused, without immediate retries. */
   refusals = 0;
+  /** When the latest message was held, by `performance.now()`. */
+  heldAt = -Infinity;
   isCut = false;
+  protected override filter(chunk: Buffer, isRequest: boolean, connection: ProxyConnection): Buffer {
+    // A connection that was kept for its held answer must not carry the next request.
+    if (isRequest && this.isCut) {
+      connection.reset();
+      return Buffer.alloc(0);
+    }
+    if (!isRequest && connection.last === 'request' && !connection.hasCallerClosed) this.answers += 1;
+    const stream = this.streamOf(connection, isRequest);
+    const bytes = stream.translator.translate(super.filter(chunk, isRequest, connection));
+    const { caller, callee } = this;
+    const isLate = stream.isLate || (isRequest && this.isRepeating);
+    this.traffic.record({ caller, callee, isLate }, bytes, isRequest, connection);
+    stream.isLate = false;
+    return bytes;
+  }
+
+  private refusedAt = -Infinity;
   private holding: Direction | undefined;
-  private held: HeldChunk[] = [];
+  private readonly held: HeldChunk[] = [];
   private isRepeating = false;
   private readonly streams = new WeakMap<ProxyConnection, Record<Direction, Stream>>();
 
@@ -57,6 +78,10 @@ export class PeerLink extends TcpProxy {
     });
     this.caller = from.id;
     this.callee = to.id;
+  }
+
+  get hasHeld(): boolean {
+    return this.held.length > 0;
   }
 
   /** Whether a message is held whose caller has not hung up. */
@@ -92,30 +117,22 @@ export class PeerLink extends TcpProxy {
   }
 
   protected override accept(caller: Socket): void {
-    if (!this.isCut) return super.accept(caller);
-    this.refusals += 1;
-    caller.on('error', () => undefined).resetAndDestroy();
+    if (this.isCut) this.resetCaller(caller);
+    else super.accept(caller);
   }
 
-  protected override filter(chunk: Buffer, isRequest: boolean, connection: ProxyConnection): Buffer {
-    // A connection that was kept for its held answer must not carry the next request.
-    if (isRequest && this.isCut) {
-      connection.reset();
-      return Buffer.alloc(0);
+  private resetCaller(caller: Socket): void {
+    if (performance.now() - this.refusedAt > RETRY_MS) {
+      this.refusals += 1;
+      this.refusedAt = performance.now();
     }
-    if (!isRequest && connection.last === 'request') this.answers += 1;
-    const stream = this.streamOf(connection, isRequest);
-    const bytes = stream.translator.translate(super.filter(chunk, isRequest, connection));
-    const { caller, callee } = this;
-    const isLate = stream.isLate || (isRequest && this.isRepeating);
-    this.traffic.record({ caller, callee, isLate }, bytes, isRequest, connection);
-    stream.isLate = false;
-    return bytes;
+    caller.on('error', () => undefined).resetAndDestroy();
   }
 
   private async awaitTurn(isRequest: boolean, connection: ProxyConnection): Promise<void> {
     if (this.holding !== (isRequest ? 'requests' : 'answers')) return;
     this.streamOf(connection, isRequest).isLate = true;
+    this.heldAt = performance.now();
     await new Promise<void>((forward) => this.held.push({ connection, forward }));
   }
 

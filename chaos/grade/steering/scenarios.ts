@@ -13,7 +13,7 @@ export interface Scenario {
 /** More than a small batch of entries. */
 const MISSED_UPDATES = 10;
 /** More than the entries that the next two leaders append. */
-const UNCOMMITTED_UPDATES = 10;
+export const UNCOMMITTED_UPDATES = 10;
 
 /** Comparing logs, counting votes and replies, keeping the log, and the first read of a leader. */
 const staleCandidate: Scenario = {
@@ -142,17 +142,7 @@ const secondLeadership: Scenario = {
     await steering.awaitHeartbeat();
     await steering.crash(a, b);
     await steering.restore(...others);
-    const second = await steering.elect();
-    await steering.restore(a);
-    await steering.inspect(a, second);
-    await steering.crash(second);
-    if ((await steering.favour(a)) !== a) throw new StepEnded('the former leader could not be elected again');
-    const [holder = a, ...rest] = others.filter((server) => server !== second);
-    await steering.crash(...rest);
-    await steering.leaveWaiting(a, 1);
-    await steering.crash(a, holder);
-    await steering.restore(b, second, ...rest);
-    await steering.audit(await steering.elect());
+    await leadAgain(steering, { former: a, second: await steering.elect(), others });
   },
 };
 
@@ -212,4 +202,32 @@ async function replaceLeader(steering: Steering, leader: Subject, crashed: Subje
   const next = await steering.elect();
   await steering.audit(next);
   return next;
+}
+
+/**
+ * Of five servers, the three `others` are up, and `second` leads them. The former leader loses its uncommitted entries, is
+ * elected again, and gets an update that reaches only one follower. The next leader is elected without these two.
+ */
+export async function leadAgain(
+  steering: Steering,
+  {
+    former,
+    second,
+    others,
+  }: { readonly former: Subject; readonly second: Subject; readonly others: readonly Subject[] },
+  beforeUpdate?: () => void,
+): Promise<void> {
+  await steering.restore(former);
+  await steering.inspect(former, second);
+  await steering.crash(second);
+  if ((await steering.favour(former)) !== former)
+    throw new StepEnded('the former leader could not be elected again');
+  const [holder = former, ...rest] = others.filter((server) => server !== second);
+  await steering.crash(...rest);
+  beforeUpdate?.();
+  await steering.leaveWaiting(former, 1);
+  await steering.lookAtWaiting(former);
+  await steering.crash(former, holder);
+  await steering.restore(...steering.servers.filter((server) => server !== former && server !== holder));
+  await steering.audit(await steering.elect());
 }

@@ -11,7 +11,7 @@ import { OUT_OF_TIME, Steering } from './steering.js';
 /** The part of the budget that is left for stopping the servers. */
 const MARGIN_MS = 3_000;
 /** No scenario starts with less time than this. */
-const SCENARIO_MS = 5_000;
+export const SCENARIO_MS = 5_000;
 /** No random round starts after this time of the run, or after this time of random rounds. */
 const RANDOM_MS = { until: 154_000, most: 15_000 };
 /** A later run of `--best-of` needs this much more than its duration, because its last step must be sure to fit. */
@@ -19,7 +19,8 @@ const RERUN_MARGIN_MS = 15_000;
 
 /** Plays the steered scenarios. They can only fail assertions that already have a result, and only with a proof. */
 export class SteeredPart {
-  private readonly endsAt: number;
+  /** The moment by which all steering must be over. */
+  readonly endsAt: number;
   private readonly unmeasured: string[] = [];
   private hasProvedFailure = false;
   private played = 0;
@@ -61,7 +62,10 @@ export class SteeredPart {
     if (this.isDecided) return;
     const { run } = this;
     const options = run.clusterOptions(size, `steered-${size}`);
-    const preparing = RpcHarness.prepare(options, run.allowance, { isSteered: true });
+    const preparing = RpcHarness.prepare(options, run.allowance, {
+      isSteered: true,
+      filePrefix: `s${size}-`,
+    });
     await run.withHarness(preparing, async (harness) => {
       const steering = new Steering(harness, () => run.hasEnded || performance.now() > this.endsAt);
       for (const scenario of list) {
@@ -102,10 +106,7 @@ export class SteeredPart {
         return reason;
       },
     );
-    const ended = new AbortController();
-    return Promise.race([played, sleep(leftMs, OUT_OF_TIME, { signal: ended.signal })]).finally(() =>
-      ended.abort(),
-    );
+    return withinTime(played, leftMs);
   }
 
   /** A run that has already lost points leaves the time for the further runs of `--best-of` that fit. */
@@ -119,8 +120,15 @@ export class SteeredPart {
   }
 }
 
+/** The outcome of a scenario, or `OUT_OF_TIME`. */
+export function withinTime<T>(played: Promise<T>, leftMs: number): Promise<T | typeof OUT_OF_TIME> {
+  const ended = new AbortController();
+  const timeUp = sleep<typeof OUT_OF_TIME>(Math.max(0, leftMs), OUT_OF_TIME, { signal: ended.signal });
+  return Promise.race([played, timeUp]).finally(() => ended.abort());
+}
+
 /** @throws the error, unless the servers have caused it */
-function reasonOf(error: unknown): string | undefined {
+export function reasonOf(error: unknown): string | undefined {
   if (!(error instanceof StepEnded) && !(error instanceof ClusterError)) throw error;
   return error.message.split('\n')[0];
 }

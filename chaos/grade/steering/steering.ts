@@ -47,6 +47,10 @@ export class Steering {
     return this.harness.subjects;
   }
 
+  get allowance(): number {
+    return this.harness.allowance;
+  }
+
   get up(): Subject[] {
     return this.servers.filter((server) => !this.crashed.has(server));
   }
@@ -128,13 +132,13 @@ export class Steering {
   }
 
   /** Waits for a leader. The only eligible server may be behind by a term, and then needs two timeouts. */
-  async elect(): Promise<Subject> {
+  async elect(among: readonly Subject[] = this.up): Promise<Subject> {
     const since = performance.now();
-    const { up, areTimersFresh } = this;
+    const { areTimersFresh } = this;
     this.areTimersFresh = false;
-    const leader = await this.awaitLeader(up, 2 * ELECTION_MS * this.harness.allowance);
+    const leader = await this.awaitLeader(among, 2 * ELECTION_MS * this.harness.allowance);
     if (leader === undefined)
-      throw new StepEnded(`servers ${listed(up.map(({ id }) => id))} elected no leader`);
+      throw new StepEnded(`servers ${listed(among.map(({ id }) => id))} elected no leader`);
     if (areTimersFresh)
       this.shortestElectionMs = Math.min(this.shortestElectionMs, performance.now() - since);
     return leader;
@@ -142,6 +146,15 @@ export class Steering {
 
   /** Keeps restarting the timers of the other servers, so that the candidate times out first. Returns whoever leads. */
   async favour(candidate: Subject): Promise<Subject> {
+    const leads = await this.favourUntil(candidate, async () => (await candidate.leads()) === true);
+    return leads ? candidate : this.elect();
+  }
+
+  /** Favours the candidate until a condition holds, and returns whether it did in time. The condition learns since when the voters are up. */
+  async favourUntil(
+    candidate: Subject,
+    holds: (upSince: number) => Promise<boolean> | boolean,
+  ): Promise<boolean> {
     const voters = this.up.filter((server) => server !== candidate);
     const { least, most, perTimeout } = FAVOUR_MS;
     const end = performance.now() + Math.min(most, Math.max(least, perTimeout * this.shortestElectionMs));
@@ -150,10 +163,11 @@ export class Steering {
       await this.crash(...voters);
       if (upMs < RESTART_MS_MIN) await sleep(PERIOD_MS - upMs);
       await this.restore(...voters);
+      const upSince = performance.now();
       await sleep(upMs);
-      if ((await candidate.leads()) === true) return candidate;
+      if (await holds(upSince)) return true;
     }
-    return this.elect();
+    return false;
   }
 
   /** Reads at a new leader before it has been asked to write, writes a file, and reads again. */
@@ -167,7 +181,13 @@ export class Steering {
   /** Lets a follower catch up with a new update, and asks for its versions of these files and of some waiting ones. */
   async inspect(follower: Subject, leader: Subject, ...files: readonly File[]): Promise<void> {
     await this.awaitVersion(follower, await this.put(leader));
-    for (const file of [...files, ...this.waiting.slice(0, INSPECTED_FILES)]) await follower.version(file);
+    for (const file of files) await follower.version(file);
+    await this.lookAtWaiting(follower);
+  }
+
+  /** Asks a server for its versions of the latest files whose updates were left waiting. */
+  async lookAtWaiting(server: Subject): Promise<void> {
+    for (const file of this.waiting.slice(0, INSPECTED_FILES)) await server.version(file);
   }
 
   private async settle(): Promise<Subject> {

@@ -37,6 +37,13 @@ export class StepEnded extends Error {
 /** A wrong answer, which no delay explains, has made the rest of a step impossible. */
 export class RuledOut extends StepEnded {}
 
+interface HarnessOptions {
+  /** Whether the calls to each server are limited, because steering would otherwise flood it. @default false */
+  readonly isSteered?: boolean;
+  /** Keeps the names of its files apart from those of other clusters of the same size. */
+  readonly filePrefix?: string;
+}
+
 /**
  * A cluster of the submission, with the operations that steps perform on it: one call at a time, and finding the
  * leader.
@@ -45,6 +52,7 @@ export class RpcHarness {
   readonly subjects: readonly Subject[];
   readonly trace: Trace;
   private readonly history: CallHistory;
+  private readonly filePrefix: string;
   private files = 0;
   private hasBeenStuck = false;
   private losses: string[] = [];
@@ -55,8 +63,11 @@ export class RpcHarness {
     readonly cluster: SubjectCluster,
     /** The factor by which all time limits are stretched on this machine. */
     readonly allowance: number,
-    private readonly isSteered: boolean,
+    { isSteered = false, filePrefix }: HarnessOptions,
   ) {
+    const size = cluster.servers.length;
+    const usualPrefix = size === 5 ? 'file' : `file${size}-`;
+    this.filePrefix = filePrefix ?? usualPrefix;
     this.trace = cluster.trace;
     this.history = new CallHistory(() => cluster.epoch);
     this.subjects = cluster.servers.map(
@@ -74,9 +85,9 @@ export class RpcHarness {
   static async prepare(
     options: SubjectClusterOptions,
     allowance: number,
-    { isSteered = false } = {},
+    harnessOptions: HarnessOptions = {},
   ): Promise<RpcHarness> {
-    return new RpcHarness(await SubjectCluster.prepare(options), allowance, isSteered);
+    return new RpcHarness(await SubjectCluster.prepare(options), allowance, harnessOptions);
   }
 
   get majority(): number {
@@ -104,9 +115,7 @@ export class RpcHarness {
   /** A name that no step has used, not even in another cluster, whose files a server may have stored on its disk. */
   newFile(): string {
     this.files += 1;
-    const { length } = this.subjects;
-    if (this.isSteered) return `s${length}-${this.files}.txt`;
-    return length === 5 ? `file${this.files}.txt` : `file${length}-${this.files}.txt`;
+    return `${this.filePrefix}${this.files}.txt`;
   }
 
   /** Writes a new file and asks for its version. A leader that shows it must show all that was committed before. */

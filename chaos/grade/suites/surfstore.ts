@@ -1,5 +1,6 @@
 import type { GradingRun } from '../gradingRun.js';
 import { NO_TIME_LEFT } from '../scorecard.js';
+import { playNetworkPart } from '../steering/networkPart.js';
 import { SteeredPart } from '../steering/steeredPart.js';
 import { basics, unknownMethod } from '../steps/basics.js';
 import { followerCrash, leaderCrash } from '../steps/crashes.js';
@@ -28,7 +29,7 @@ const served: readonly Step[] = [
   killedLeaders,
 ];
 
-/** First one client and one assertion after the other, then many clients, and last the steered elections. */
+/** First one client and one assertion after the other, then many clients, and last the steered scenarios. */
 export async function surfstoreSuite(run: GradingRun): Promise<void> {
   await run.withHarness(harnessOf(run, 5, 'five'), async (harness) => {
     await run.perform(starts, harness);
@@ -44,8 +45,21 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
   run.oneClientMs = run.elapsedMs;
   const hasTime = run.timeLeftMs >= CONCURRENT_MS;
   await concurrently(run, hasTime);
-  if (hasTime && !['first-update', 'next-leader'].some((id) => run.hasFailed(id)))
-    run.steering = await new SteeredPart(run).play();
+  await steer(run, hasTime);
+}
+
+async function steer(run: GradingRun, hasTime: boolean): Promise<void> {
+  const since = performance.now();
+  const elections = new SteeredPart(run);
+  const blocker = ['first-update', 'next-leader'].find((id) => run.hasFailed(id));
+  if (hasTime && blocker === undefined) run.steering = await elections.play();
+  const network = await playNetworkPart(run, elections.endsAt, blocker);
+  run.steering &&= {
+    ...run.steering,
+    durationMs: performance.now() - since,
+    hasProvedFailure: run.steering.hasProvedFailure || network.hasProvedFailure,
+    isOutOfTime: run.steering.isOutOfTime || network.isOutOfTime,
+  };
 }
 
 function harnessOf(run: GradingRun, size: number, name: string): Promise<RpcHarness> {

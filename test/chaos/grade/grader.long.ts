@@ -79,6 +79,8 @@ describe('grade: the grader', function () {
   it('has an expected failing assertion for each broken server', () => {
     const names = [
       ...['variants.py', 'hurried.py', 'mistakes.py'].flatMap(listServers),
+      // The server that only shares a file gets no score at all.
+      ...listServers('network.py').filter((name) => name !== 'shared-file'),
       ...listServers('keys_variants.py').map((name) => `keys:${name}`),
     ];
     const broken = Object.entries(subjects).filter(([, { expected }]) => expected.length > 0);

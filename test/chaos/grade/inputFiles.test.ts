@@ -26,7 +26,7 @@ describe('grade: a rubric file from any editor', () => {
       const { points } = rubricOf(
         save('# Übung 3\nversion: 2\npoints:\n  election: 40\n  replication: 60\n'),
       );
-      expect(points).to.deep.equal({ election: 40, replication: 60 });
+      expect(points).to.deep.equal({ election: 40, replication: 60, network: 0 });
     });
 
   for (const [text, complaint] of [

@@ -63,9 +63,17 @@ const hurried: Expectations = {
   'forgets-at-crash': ['keeps-all'],
 };
 
-/** Servers that only a cut link or a late message exposes. */
+/** Servers whose mistake shows when a link is cut, or a message is late. */
 const network: Expectations = {
   'shared-file-with-pings': ['cut-stands-still', 'cut-update-waits'],
+  'reads-unless-crashed': ['cut-off-read'],
+  'ignores-term-of-answers': ['higher-term'],
+  'leader-ignores-appends': ['higher-term'],
+  'accepts-old-appends': ['higher-term'],
+  'counts-late-votes': ['late-votes'],
+  'always-truncates': ['repeated-append'],
+  'match-is-length-at-answer': ['late-answer'],
+  'counts-old-answers': ['old-answer'],
 };
 
 /** The names of the servers in a script of `servers`. */

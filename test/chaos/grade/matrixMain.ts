@@ -8,7 +8,7 @@ import { mistakes, ownCosts, rankingProblems, subjects } from './matrix.js';
 
 // Grades the servers of test/chaos/grade/servers and ours. Reports whether each broken server failed an expected
 // assertion, whether the correct ones got the full score, and, without --quick, whether grave faults cost more than
-// minor ones.
+// minor ones. The part with network faults counts.
 //
 //   npm run grade-matrix -- [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [--seed N]
 //     [--mistakes N] [NAME...]
@@ -46,6 +46,8 @@ const sample = new Prng(seed).shuffle(mistakes).slice(0, Number(optionOf('--mist
 const named = [...process.argv.slice(2).filter((word) => !/^(--|\d)/.test(word)), ...sample];
 const variants = named.length > 0 ? named : Object.keys(subjects);
 const out = mkdtempSync(join(tmpdir(), 'surfstore-matrix-'));
+const rubric = join(out, 'rubric.yaml');
+writeFileSync(rubric, 'version: 2\npoints: { network: 3 }\n');
 const fullRuns: GradeResult[] = [];
 
 async function grade({ variant, run }: Plan): Promise<Line> {
@@ -56,6 +58,7 @@ async function grade({ variant, run }: Plan): Promise<Line> {
   const folder = join(out, `${variant.replace(/[:/]/, '-')}-${run}`);
   const only = isQuick && expected.length > 0 ? ['--only', expected.join(',')] : [];
   const flags = ['--cwd', root, '--out', folder, '--budget', budget, '--seed', String(seed + run), ...only];
+  if (assignment === 'surfstore') flags.push('--rubric', rubric);
   const args = [main, '--assignment', assignment, '--start', start, ...flags];
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'ignore', 'inherit'] });
   await new Promise((resolve) => child.once('exit', resolve));
@@ -73,7 +76,8 @@ async function grade({ variant, run }: Plan): Promise<Line> {
   const ok =
     expected.length === 0 ? isFull : !isFull && isContained && expected.some((id) => failed.includes(id));
   const score = `${result.points}/${result.pointsMax}, allowance ${result.allowance}, ${durationText(result)}`;
-  const text = `${score}; failed ${failed.join(' ') || '-'}; not reached ${missed.join(' ') || '-'}`;
+  const unmeasured = only.length === 0 ? idsOf('notMeasured') : [];
+  const text = `${score}; failed ${failed.join(' ') || '-'}; not reached ${missed.join(' ') || '-'}; not measured ${unmeasured.join(' ') || '-'}`;
   return { variant, run, ok, text, seconds };
 }
 

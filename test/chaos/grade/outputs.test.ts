@@ -274,9 +274,9 @@ describe('grade: outputs', () => {
       expect(lines).to.have.length(4);
       const [head = '', first = '', , last = ''] = lines;
       expect(head.split(',').slice(0, 3)).to.deep.equal(['\uFEFFsubmission', 'points', 'max']);
-      expect(first.startsWith('alpha,15,15,7.5,7.5,81,pass')).to.equal(true);
+      expect(first.startsWith('alpha,15,15,7.5,7.5,0,81,pass')).to.equal(true);
       expect(last.startsWith("'=beta,")).to.equal(true);
-      for (const line of lines) expect(line.split(',')).to.have.length(7 + assertions.length);
+      for (const line of lines) expect(line.split(',')).to.have.length(8 + assertions.length);
     });
 
     it('keeps spreadsheets from reading a name as a number, a date or a formula', () => {

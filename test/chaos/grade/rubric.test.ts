@@ -29,7 +29,7 @@ describe('grade: the rubric', () => {
 
   it('keeps the defaults that a file leaves out', () => {
     const rubric = parsed('points: {election: 60}\nweights: {little-log: 0}\n');
-    expect(rubric.points).to.deep.equal({ election: 60, replication: 7.5 });
+    expect(rubric.points).to.deep.equal({ election: 60, replication: 7.5, network: 0 });
     expect(rubric.weights['little-log']).to.equal(0);
     expect(rubric.weights['stable']).to.equal(usual.weights['stable']);
     expect(rubric.caps).to.deep.equal(usual.caps);
@@ -99,10 +99,10 @@ describe('grade: the rubric', () => {
   }
 
   for (const { name, parts, assertions: all, caps } of Object.values(assignments))
-    it(`has unique assertion ids, and points for every part, in the assignment ${name}`, () => {
+    it(`has unique assertion ids, and points for every part that the assignment names, in the assignment ${name}`, () => {
       expect(new Set(all.map(({ id }) => id)).size).to.equal(all.length);
       for (const { id, points } of parts) {
-        expect(points).to.be.above(0);
+        expect(points > 0).to.equal(id !== 'network');
         expect(all.some(({ part }) => part === id)).to.equal(true);
       }
       expect(all.map(({ id }) => id)).to.include.members(
@@ -146,6 +146,13 @@ describe('grade: the score', () => {
     expect(score.parts[1]?.points).to.equal(7.5);
   });
 
+  it('counts the network faults only if the rubric gives them points', () => {
+    const failed = { 'late-votes': 'fail' } as const;
+    expect(cardWith(failed).score()).to.include({ points: 15, pointsMax: 15 });
+    const counted = cardWith(failed, 'pass', parsed('points: { network: 3 }'));
+    expect(counted.score()).to.include({ points: 17.5, pointsMax: 18 });
+  });
+
   it('does not count what could not be measured', () => {
     expect(cardWith({ 'little-cpu': 'notMeasured' }).score().points).to.equal(15);
   });
@@ -166,8 +173,8 @@ describe('grade: the score', () => {
         cardWith({ [id]: 'fail' }, 'pass', rubric)
           .score()
           .parts.map(({ points }) => points);
-      expect(pointsBy(usual)).to.deep.equal([7.5, 1.87]);
-      expect(pointsBy(parsed('points: {replication: 60}'))).to.deep.equal([7.5, 15]);
+      expect(pointsBy(usual)).to.deep.equal([7.5, 1.87, 0]);
+      expect(pointsBy(parsed('points: {replication: 60}'))).to.deep.equal([7.5, 15, 0]);
     });
 
   it('ranks servers under the same cap if the rubric scales, and applies only the strictest cap', () => {

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { networkAssertions } from '../../../chaos/grade/assertions/network.js';
 import { doubtOf, type GradeResult } from '../../../chaos/grade/result.js';
 import type { Row } from '../../../chaos/grade/score.js';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
@@ -122,6 +123,32 @@ describe('grade: verdicts', function () {
     process.kill(program.pid, 'SIGINT');
     await program.closed;
     expect(program.stdout).to.contain('lowers nextIndex');
+  });
+
+  it('are withheld if the servers replicate without a call through the proxies', async () => {
+    const { program } = new Grading('network.py shared-file', 'cut-stands-still');
+    expect(await program.closed, program.stdout).to.equal(3);
+    expect(program.stderr).to.contain('They may share a file');
+  });
+
+  for (const { server, id, change } of [
+    { server: 'shared-file-with-pings', id: 'cut-update-waits', change: 'cut all links' },
+    { server: 'reads-unless-crashed', id: 'cut-off-read', change: 'cut all links' },
+    { server: 'ignores-term-of-answers', id: 'higher-term', change: 'hold the requests' },
+    { server: 'always-truncates', id: 'repeated-append', change: 'earlier request' },
+    { server: 'match-is-length-at-answer', id: 'late-answer', change: 'hold the answers' },
+  ])
+    it(`show the change of the network that exposes ${server}`, async () => {
+      const grading = new Grading(`network.py ${server}`, id);
+      await grading.expect(id, 'fail');
+      expect(JSON.stringify((await grading.row(id))?.diagram)).to.contain(change);
+    });
+
+  it('accuse no server that waits for ever for a late answer', async () => {
+    const ids = networkAssertions.map(({ id }) => id);
+    const grading = new Grading('designs.py no-timeouts', ids.join());
+    const statuses = await Promise.all(ids.map(async (id) => (await grading.row(id))?.status));
+    expect(statuses, grading.program.stdout).to.include('pass').and.not.include('fail');
   });
 
   for (const [variant, id, words] of [

@@ -1,4 +1,4 @@
-"""Servers that survive every crash, and that only a cut link or a late message exposes.
+"""Servers whose mistake shows when a link is cut, or a message is late.
 
     python3 network.py NAME CONFIG ID
     python3 network.py --list
@@ -8,11 +8,11 @@ import fcntl
 import json
 import os
 import sys
-import threading
 import time
 from contextlib import contextmanager
 from xmlrpc.client import Fault
 
+from designs import NoTimeouts
 from honest import Raft
 
 
@@ -76,9 +76,86 @@ class SharedFileWithPings(SharedFile):
             time.sleep(0.25)
 
 
+class ReadsUnlessCrashed(Raft):
+    """Reads from memory unless a majority says that it is crashed, so it counts the peers that it cannot reach."""
+
+    def says_crashed(self, peer):
+        return self.call(peer, "isCrashed", ()) is True
+
+    def get_file_info_map(self):
+        with self.lock:
+            self.check_leads()
+            knows_commit_index = self.log[self.commit][0] == self.term
+        if knows_commit_index and 1 + sum(not self.says_crashed(peer) for peer in self.peers) >= self.majority():
+            with self.lock:
+                return self.apply(["map"])
+        return super().get_file_info_map()
+
+
+class IgnoresTermOfAnswers(Raft):
+    def on_append_reply(self, peer, request, reply):
+        if reply[0] > self.term:
+            self.changed.wait(0.1)
+        else:
+            super().on_append_reply(peer, request, reply)
+
+
+class LeaderIgnoresAppends(Raft):
+    def append_entries(self, *request):
+        with self.lock:
+            if self.role == "leader":
+                raise Fault(5, "this server leads")
+            return super().append_entries(*request)
+
+
+class AcceptsOldAppends(Raft):
+    def append_entries(self, term, *rest):
+        with self.lock:
+            return [term, *super().append_entries(max(term, self.term), *rest)[1:]]
+
+
+class CountsLateVotes(NoTimeouts):
+    def ask_vote(self, peer, request):
+        reply = self.call(peer, "requestVote", request)
+        with self.lock:
+            if reply is None or self.crashed:
+                return
+            if reply[0] > self.term:
+                self.step_down(reply[0])
+            elif reply[1]:
+                self.votes.add(peer)
+                self.count_votes()
+
+
+class AlwaysTruncates(Raft):
+    def store(self, before, entries):
+        self.log[before + 1 :] = entries
+
+
+class MatchIsLengthAtAnswer(NoTimeouts):
+    """Takes an answer to confirm the log as it is when the answer arrives."""
+
+    def on_append_reply(self, peer, request, reply):
+        term, leader, before, before_term, _, commit = request
+        super().on_append_reply(peer, (term, leader, before, before_term, self.log[before + 1 :], commit), reply)
+
+
+class CountsOldAnswers(NoTimeouts):
+    def on_append_reply(self, peer, request, reply):
+        super().on_append_reply(peer, (self.term, *request[1:]), reply)
+
+
 SERVERS = {
     "shared-file": SharedFile,
     "shared-file-with-pings": SharedFileWithPings,
+    "reads-unless-crashed": ReadsUnlessCrashed,
+    "ignores-term-of-answers": IgnoresTermOfAnswers,
+    "leader-ignores-appends": LeaderIgnoresAppends,
+    "accepts-old-appends": AcceptsOldAppends,
+    "counts-late-votes": CountsLateVotes,
+    "always-truncates": AlwaysTruncates,
+    "match-is-length-at-answer": MatchIsLengthAtAnswer,
+    "counts-old-answers": CountsOldAnswers,
 }
 
 if sys.argv[1:] == ["--list"]:
