@@ -37,6 +37,7 @@ while [ $# -gt 0 ]; do
     --cwd | --cwd=* | --submissions | --submissions=* | --gradescope | --gradescope=*)
       die "${1%%=*} is not for Gradescope, which says where a submission is"
       ;;
+    --only | --only=*) die '--only gives no score: use --part, or set the weights of the other assertions to 0 in a rubric' ;;
     --print-rubric) die '--print-rubric grades nothing: give it to run-tester.sh' ;;
     *)
       flags+=("$1")
@@ -113,7 +114,8 @@ export LANG=${LANG:-C.UTF-8}
 flags=()
 while IFS= read -r -d '' flag; do flags+=("$flag"); done <"$source/flags"
 [ ! -f "$source/rubric.yaml" ] || flags+=(--rubric "$source/rubric.yaml")
-node "$source/surfstore/dist/chaos/grade/main.js" "${flags[@]}" --confine --cwd "$autograder/submission" \
+# The last of --confine and --no-confine counts.
+node "$source/surfstore/dist/chaos/grade/main.js" --confine "${flags[@]}" --cwd "$autograder/submission" \
   --gradescope "$results/results.json" --out "$results/report" 2>"$results/stderr"
 cat "$results/stderr" >&2
 if [ ! -s "$results/results.json" ]; then

@@ -1,4 +1,4 @@
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { createFolder } from '../output/files.js';
@@ -11,6 +11,7 @@ import { gradeMarkdown } from './output/markdown.js';
 import { gradePage } from './output/page.js';
 import { resultOf, startFailureOf, type GradeResult } from './result.js';
 import { Scorecard } from './scorecard.js';
+import { scriptFileOf, scriptText } from './script/script.js';
 import { runBuild, type Build } from './subject/build.js';
 import { explainThreadLimit, killAllAtExit, killAllOf, type Confinement } from './subject/confinement.js';
 import { fixScript } from './subject/scripts.js';
@@ -104,8 +105,7 @@ export function ungraded(name: string, start: string, options: Rules, error: unk
 type Rules = Pick<GradingOptions, 'command' | 'rubric' | 'seed'>;
 
 function aboutOf(name: string, start: string, { command, rubric }: Rules) {
-  const { name: assignment, preamble } = rubric.assignment;
-  return { name, assignment, preamble, command, start, startedAt: new Date().toISOString() };
+  return { name, assignment: rubric.assignment.name, command, start, startedAt: new Date().toISOString() };
 }
 
 /**
@@ -223,6 +223,18 @@ function writeGrade(folder: string, result: GradeResult, gradescope: string | un
     // Written last: this file marks a folder as done.
     [join(folder, 'grade.json'), `${JSON.stringify(result, null, 2)}\n`],
   ];
+  const scripts = writeScripts(folder, result);
   for (const [path, text] of contents) writeFileSync(path, text);
-  return contents.map(([path]) => path);
+  return [...contents.map(([path]) => path), ...scripts];
+}
+
+/** Writes the script of each failure, and removes those of an earlier run. */
+function writeScripts(folder: string, { rows, start }: GradeResult): string[] {
+  return rows.flatMap(({ assertion: { id }, summary, script }) => {
+    const path = join(folder, scriptFileOf(id));
+    rmSync(path, { force: true });
+    if (script === undefined || 'obstacle' in script) return [];
+    writeFileSync(path, scriptText(script, { id, summary, start }));
+    return [path];
+  });
 }

@@ -19,8 +19,6 @@ export interface GradeResult {
   /** The release that graded it; absent before 0.7. */
   readonly release?: string;
   readonly assignment: AssignmentName;
-  /** The Python code that precedes an assertion's own. */
-  readonly preamble: string;
   /** The name of its folder, or of what was started. */
   readonly name: string;
   readonly command: string;
@@ -74,7 +72,6 @@ export function resultOf(
     GradeResult,
     | 'name'
     | 'assignment'
-    | 'preamble'
     | 'command'
     | 'start'
     | 'startedAt'
@@ -206,16 +203,39 @@ export function startFailureOf({ rows }: Pick<GradeResult, 'rows'>): string[] | 
 export function remarksOf({ status, remarks, mayFollowFrom }: AssertionResult): string[] {
   const lines = remarks.map((remark) => `Remark: ${remark}`);
   if (mayFollowFrom === undefined) return lines;
-  const link = status === 'fail' ? 'rests on one of the same calls' : 'has prevented this test';
+  const link = status === 'fail' ? 'shows the same events' : 'has prevented this test';
   return [...lines, `The failure of ${mayFollowFrom} ${link}: fix that first.`];
 }
 
 export const RULES_HEADING =
   'General advice, not a diagnosis: the broken rule may be another one. The numbers refer to the Raft paper.';
 
-/** The general advice on a failure, as the lines of a list. */
-export function rulesOf({ rules = [] }: AssertionResult): string[] {
+/** Whether an earlier failure comes from the same events, and so has the evidence for both. */
+export function isRepetition({ status, mayFollowFrom }: AssertionResult): boolean {
+  return status === 'fail' && mayFollowFrom !== undefined;
+}
+
+/** The general advice on a failure. A single rule is always given, and a list only if no message between servers can be read. */
+export function adviceOf(result: AssertionResult): readonly string[] {
+  const { rules = [], diagram } = result;
+  const isShown = diagram?.rows.some(
+    (row) => 'caller' in row && typeof row.caller === 'number' && row.text.endsWith(')'),
+  );
+  return isRepetition(result) || (isShown === true && rules.length > 1) ? [] : rules;
+}
+
+/** The same as the lines of a list. */
+export function rulesOf(result: AssertionResult): string[] {
+  const rules = adviceOf(result);
   return rules.length === 0 ? [] : [RULES_HEADING, ...rules.map((rule) => `- ${rule}`)];
+}
+
+/** Whether the points mean something. They do not if `--only` has left out some of the assertions of a part. */
+export function hasScore({ rows }: GradeResult): boolean {
+  const leftOut = rows.filter(({ summary }) => summary === NOT_ASKED);
+  return rows.every(
+    (row) => leftOut.includes(row) || leftOut.every(({ assertion }) => assertion.part !== row.assertion.part),
+  );
 }
 
 /** Says that the points are not a score, if only some assertions were tried; undefined otherwise. */

@@ -1,6 +1,7 @@
 import type { Assertion, Cap, RubricPart } from './assertions/assertion.js';
 import { apportion, hundredthsOf, shareOf } from './hundredths.js';
 import type { Rubric } from './rubric.js';
+import type { Script } from './script/script.js';
 import type { Diagram } from './timeline/diagram.js';
 
 /**
@@ -17,16 +18,20 @@ export interface AssertionResult {
   readonly details: readonly string[];
   /** Behaviour that is tolerated, but could be better. */
   readonly remarks: readonly string[];
-  /** The id of an earlier failure that rests on one of the same calls, or that has prevented this test. */
+  /** The id of an earlier failure that comes from the same events, or that has prevented this test. */
   readonly mayFollowFrom?: string;
   /** For a failure: true if the server failed to answer but gave no wrong answer. Caps with `ifFails` then do not apply. */
   readonly isSafe?: boolean;
   /** For a failure that no delay can explain: whether the grader's own calls prove it, or those of the many clients. */
   readonly provedBy?: 'calls' | 'manyClients';
-  /** For a failure: rules that are often broken in such a case, as general advice. */
+  /** For a failure: rules that are often broken in such a case, as general advice where no messages between the servers are shown. */
   readonly rules?: readonly string[];
   /** For a failure: its excerpt with the messages between the servers. Absent before 0.9. */
   readonly diagram?: Diagram;
+  /** For a failure: the last lines that each server printed in the period of its diagram. */
+  readonly output?: readonly string[];
+  /** For a failure: how Python repeats it. */
+  readonly script?: Script;
 }
 
 export interface Row extends AssertionResult {

@@ -2,7 +2,10 @@ import { withSingleStops } from '../format.js';
 import type { Assertion } from './assertions/assertion.js';
 import type { Rubric } from './rubric.js';
 import { computeScore, type AssertionResult, type Score, type Status } from './score.js';
-import { drawDiagram } from './timeline/diagram.js';
+import { scriptOf } from './script/script.js';
+import { shortened } from './shortened.js';
+import { beginningOf, drawDiagram } from './timeline/diagram.js';
+import { exceptionText } from './timeline/exceptions.js';
 import type { Excerpt } from './timeline/excerpt.js';
 
 // A resumed course recognizes the following texts in stored results, also in those of earlier releases.
@@ -16,12 +19,15 @@ const OLD_STALL_REMARK = 'The machine let nobody run for a while: grade again wh
 /** The summary of assertions whose step was not started. */
 export const NO_TIME_LEFT = 'Too little of the budget was left for the part with many clients.';
 
+/** A line may quote a server, whose text can have any length. */
+const LINE_CHARS_MAX = 2_000;
+
 export function isStallRemark(remark: string): boolean {
   return remark === STALL_REMARK || remark === OLD_STALL_REMARK;
 }
 
 /** An assertion's result as a step finds it. */
-export interface Finding extends Omit<AssertionResult, 'remarks' | 'diagram'> {
+export interface Finding extends Omit<AssertionResult, 'remarks' | 'diagram' | 'output' | 'script'> {
   /** The part of the timeline that `details` show. */
   readonly excerpt?: Excerpt | undefined;
 }
@@ -98,10 +104,16 @@ export class Scorecard {
       ([earlier, its]) =>
         earlier === mayFollowFrom || (its !== undefined && excerpt?.sharesEvidenceWith(its) === true),
     )?.[0];
+    const isNewFailure = result.status === 'fail' && cause === undefined;
+    const exception = isNewFailure && excerpt !== undefined ? exceptionText(excerpt) : undefined;
+    const cut = (line: string): string => shortened(line, LINE_CHARS_MAX);
     const entered = {
       ...result,
-      summary: withSingleStops(result.summary),
-      remarks: result.remarks.map(withSingleStops),
+      summary: withSingleStops(
+        cut(exception === undefined ? result.summary : `${exception} ${result.summary}`),
+      ),
+      remarks: result.remarks.map(cut).map(withSingleStops),
+      details: result.details.map(cut),
       ...(cause === undefined ? {} : { mayFollowFrom: cause }),
     };
     if (result.status === 'fail') this.failures.set(id, excerpt);
@@ -111,19 +123,33 @@ export class Scorecard {
     if (isAsked(result)) this.onAssertion(assertion, entered);
   }
 
-  /** Records the failures that a history proves, and returns whether any of them is new. */
+  /**
+   * Records the failures that a history proves, and returns whether any of them is new. Those that come to light together,
+   * and overlap in time, are one race.
+   */
   recordProofs(proofs: readonly Proof[]): boolean {
     const before = this.failures.size;
-    for (const [id, finding] of proofs) this.record(id, { ...finding, remarks: [] });
+    for (const [id, finding] of proofs) {
+      const [race] =
+        [...this.failures].slice(before).find(([, its]) => its && finding.excerpt?.overlaps(its)) ?? [];
+      this.record(id, { ...finding, remarks: [], ...(race !== undefined && { mayFollowFrom: race }) });
+    }
     return this.failures.size > before;
   }
 
-  /** Gives each new failure its diagram. Call this between steps, before the servers' messages are dropped. */
+  /** Gives each new failure its evidence, unless an earlier one shows it. Call this between steps, before the servers' messages are dropped. */
   async drawDiagrams(): Promise<void> {
     const draw = async (id: string, excerpt: Excerpt): Promise<void> => {
-      const diagram = await drawDiagram(excerpt);
       const result = this.results.get(id);
-      if (result !== undefined) this.results.set(id, { ...result, diagram });
+      if (result === undefined || result.mayFollowFrom !== undefined) return;
+      const output = excerpt.timeline.output.lastLinesIn({ from: beginningOf(excerpt), to: excerpt.to });
+      const script = scriptOf(excerpt);
+      this.results.set(id, {
+        ...result,
+        diagram: await drawDiagram(excerpt),
+        output,
+        ...(script && { script }),
+      });
     };
     for (const [id, excerpt] of this.failures) {
       if (excerpt !== undefined && !this.diagrams.has(id)) this.diagrams.set(id, draw(id, excerpt));

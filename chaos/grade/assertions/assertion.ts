@@ -9,8 +9,6 @@ export interface Assertion {
   readonly weight: number;
   /** The words of the assignment that it comes from. */
   readonly source: string;
-  /** Python code that reproduces it by hand, after its assignment's `preamble`. */
-  readonly python: string;
 }
 
 /** A part of an assignment's rubric. */
@@ -45,14 +43,12 @@ export interface Assignment {
   readonly caps: readonly Cap[];
   /** The level that its text asks for. */
   readonly consistency: Consistency;
-  /** The Python code that precedes an assertion's own. */
-  readonly preamble: string;
 }
 
 /** The assertions of one part, each without the name of the part. */
 export function assertionsOf(
   part: string,
-  rows: readonly (readonly [id: string, weight: number, title: string, source: string, python: string])[],
+  rows: readonly (readonly [id: string, weight: number, title: string, source: string])[],
 ): Assertion[] {
-  return rows.map(([id, weight, title, source, python]) => ({ id, part, title, weight, source, python }));
+  return rows.map(([id, weight, title, source]) => ({ id, part, title, weight, source }));
 }

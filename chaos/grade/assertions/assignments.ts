@@ -31,10 +31,6 @@ const surfstoreAssignment: Assignment = {
     },
   ],
   consistency: 'linearizable',
-  // Defines `s`, the servers in the assignment's config file, and `leader()`.
-  preamble:
-    'from xmlrpc.client import ServerProxy; from time import sleep\n' +
-    "s = [ServerProxy(f'http://localhost:{9001 + i}/RPC2').surfstore for i in range(5)]; leader = lambda: next(x for x in s if x.isLeader())",
 };
 
 export const assignments: Readonly<Record<AssignmentName, Assignment>> = {

@@ -17,6 +17,5 @@ export const networkAssertions: readonly Assertion[] = [
 ];
 
 function network(id: string, title: string, place: string): Assertion {
-  const python = `# only the grader can cut links and hold messages: run it with --only ${id}`;
-  return { id, part: 'network', title, weight: 1, source: `${paper} (this is ${place})`, python };
+  return { id, part: 'network', title, weight: 1, source: `${paper} (this is ${place})` };
 }

@@ -15,6 +15,7 @@ import { nameText, neverStartedText, scoreText, warningsText } from './courseTex
 import { overviewPage } from './overview.js';
 import { overviewCsv, spreadsheetCsv } from './overviewCsv.js';
 import { areSameRules } from './rules.js';
+import { titleOf } from './students.js';
 import type { Course, CourseFolder } from './submissions.js';
 
 interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
@@ -67,22 +68,22 @@ export async function gradeCourse(
   const isInterrupted = (): boolean => options.interrupted.aborted;
   for (const [place, entry] of submissions.entries()) {
     if (isInterrupted()) break;
-    write(nameText(`${String(place + 1).padStart(3)} of ${submissions.length}`, entry.name));
+    write(nameText(`${String(place + 1).padStart(3)} of ${submissions.length}`, titleOf(entry)));
     const { result, isKept } = await firstTry(course, options, entry);
     // A submission whose grading was interrupted is graded again next time.
     if (isInterrupted() && !isKept) rmSync(resultFile(join(out, entry.name)), { force: true });
     else results.push(result);
     write(`${scoreText(result)}${isKept ? '  (graded before)' : ''}\n`);
-    writeOverview(out, results);
+    writeOverview(course, results);
   }
   for (const [place, entry] of submissions.entries()) {
     const first = results[place];
     if (isInterrupted() || first === undefined || !wasGraded(first) || doubtOf(first) === undefined) continue;
-    write(nameText('second try'.padEnd(`123 of ${submissions.length}`.length), entry.name));
+    write(nameText('second try'.padEnd(`123 of ${submissions.length}`.length), titleOf(entry)));
     const second = await secondTry(course, options, entry, first);
     write(second === undefined ? 'the first try counts\n' : `${scoreText(second)}\n`);
     results[place] = second ?? first;
-    writeOverview(out, results);
+    writeOverview(course, results);
   }
   const neverStarted = neverStartedText(results);
   if (neverStarted !== '') write(neverStarted + course.setupWarning);
@@ -209,7 +210,11 @@ function resultIn(folder: string, { rubric }: SharedOptions): GradeResult | unde
   );
 }
 
-function writeOverview(out: string, results: readonly GradeResult[]): void {
+function writeOverview({ out, submissions }: CourseOptions, graded: readonly GradeResult[]): void {
+  const results = graded.map((result) => ({
+    ...result,
+    students: submissions.find(({ name }) => name === result.name)?.students,
+  }));
   writeFileSync(join(out, 'index.html'), overviewPage(results));
   writeFileSync(join(out, 'overview.csv'), overviewCsv(results));
   writeFileSync(join(out, 'overview-excel.csv'), spreadsheetCsv(results));

@@ -4,7 +4,15 @@ import { table } from '../../../src/cli/shared/table.js';
 import { wrapped } from '../../output/wrapped.js';
 import { escaped } from '../../../src/config/savedText.js';
 import { counted } from '../../../src/util/format.js';
-import { doubtOf, pointsText, release, startFailureOf, wasGraded, type GradeResult } from '../result.js';
+import {
+  doubtOf,
+  hasScore,
+  pointsText,
+  release,
+  startFailureOf,
+  wasGraded,
+  type GradeResult,
+} from '../result.js';
 
 const NAME_WIDTH = 28;
 const FAILED_MAX = 4;
@@ -24,7 +32,7 @@ export function scoreText(result: GradeResult): string {
   const failed = rows.filter(({ status }) => status === 'fail').map(({ assertion }) => assertion.id);
   const more = failed.length > FAILED_MAX ? ` and ${failed.length - FAILED_MAX} more` : '';
   return [
-    `${pointsText(points).padStart(5)} of ${pointsText(pointsMax)}`,
+    hasScore(result) ? `${pointsText(points).padStart(5)} of ${pointsText(pointsMax)}` : 'no score (--only)',
     seconds(durationMs, 0).padStart(6),
     ...(failed.length === 0 ? [] : [`${failed.slice(0, FAILED_MAX).join(', ')}${more}`]),
     ...(doubt === undefined ? [] : [`? ${doubt}`]),

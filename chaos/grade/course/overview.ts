@@ -3,15 +3,24 @@ import { colours } from '../../report/styles.js';
 import { markup, trusted, type Markup } from '../../report/markup.js';
 import type { Assertion } from '../assertions/assertion.js';
 import { gradeStyles } from '../output/styles.js';
-import { doubtOf, pointsText, startFailureOf, statusWords, wasGraded, type GradeResult } from '../result.js';
+import {
+  doubtOf,
+  hasScore,
+  pointsText,
+  startFailureOf,
+  statusWords,
+  wasGraded,
+  type GradeResult,
+} from '../result.js';
 import type { Status } from '../score.js';
+import { titleOf, type CourseResult } from './students.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '', fail: '✗', notReached: '·', notMeasured: '–' };
 
 /**
  * All submissions of a course on one page: rows are folders, columns the assertions that failed for some submission.
  */
-export function overviewPage(results: readonly GradeResult[]): string {
+export function overviewPage(results: readonly CourseResult[]): string {
   // All are graded by the same rubric.
   const parts = results[0]?.parts ?? [];
   const columns = assertionsIn(results)
@@ -29,7 +38,7 @@ export function overviewPage(results: readonly GradeResult[]): string {
 <style>${trusted(colours + gradeStyles + overviewStyles)}</style></head>
 <body><main>
 <h1>${counted(results.length, 'submission')}</h1>
-${figures(results.filter(wasGraded))}${warning(results)}
+${figures(results.filter(wasGraded).filter(hasScore))}${warning(results)}
 <section aria-labelledby="all-title"><h2 id="all-title">Submissions</h2>
 <div class="scroll"><table class="overview"><thead><tr><th scope="col">submission</th><th scope="col" class="number">score</th>${parts.map(({ title }) => markup`<th scope="col" class="number part">${title}</th>`)}${hasSteering ? markup`<th scope="col" class="number part">steered scenarios</th>` : undefined}${columns.map(({ assertion }) => markup`<th scope="col" class="turned" title="${assertion.title}"><span>${assertion.id}</span></th>`)}</tr></thead><tbody>
 ${results.map((result) =>
@@ -91,10 +100,12 @@ function reportOf({ name }: GradeResult): string {
 }
 
 /** A submission that was not graded may have no report, or an outdated one. */
-function nameOf(result: GradeResult): Markup {
+function nameOf(result: CourseResult): Markup {
+  const title = titleOf(result);
+  const folder = title === result.name ? undefined : markup` <small>${result.name}</small>`;
   return wasGraded(result)
-    ? markup`<a href="${reportOf(result)}">${result.name}</a>`
-    : markup`${result.name}`;
+    ? markup`<a href="${reportOf(result)}">${title}</a>${folder}`
+    : markup`${title}${folder}`;
 }
 
 function row(result: GradeResult, columns: readonly Assertion[], hasSteering: boolean): Markup {
@@ -105,8 +116,10 @@ function row(result: GradeResult, columns: readonly Assertion[], hasSteering: bo
     doubt === undefined
       ? undefined
       : markup`<a class="badge notReached" href="#doubts" title="${doubt}" aria-label="cannot be trusted: ${doubt}">?</a> `;
-  const share = pointsMax === 0 ? 0 : points / pointsMax;
-  return markup`<tr><th scope="row">${nameOf(result)}</th><td class="number">${sign}<span class="bar" style="--share: ${Math.round(100 * share)}%">${wasGraded(result) ? pointsText(points) : 'not graded'}</span></td>${parts.map((part) => markup`<td class="number part">${pointsText(part.points)}</td>`)}${hasSteering ? markup`<td class="number part">${steeredText(result)}</td>` : undefined}${columns.map((assertion) => cell(result, assertion, report))}</tr>
+  const isScored = hasScore(result);
+  const share = pointsMax === 0 || !isScored ? 0 : points / pointsMax;
+  const score = isScored ? pointsText(points) : 'no score';
+  return markup`<tr><th scope="row">${nameOf(result)}</th><td class="number">${sign}<span class="bar" style="--share: ${Math.round(100 * share)}%">${wasGraded(result) ? score : 'not graded'}</span></td>${parts.map((part) => markup`<td class="number part">${isScored ? pointsText(part.points) : signs.notMeasured}</td>`)}${hasSteering ? markup`<td class="number part">${steeredText(result)}</td>` : undefined}${columns.map((assertion) => cell(result, assertion, report))}</tr>
 `;
 }
 
@@ -151,6 +164,7 @@ section > table { max-width: 1000px; }
 table.overview { width: auto; min-width: 50%; }
 .overview th[scope='row'] { font-size: 14px; font-weight: 600; padding-right: 24px; white-space: nowrap;
   position: sticky; left: 0; background: var(--surface); }
+.overview th small, .reasons small { color: var(--muted); font-weight: 400; }
 .overview tbody th, .overview tbody td { border-top: 1px solid var(--line); border-bottom: none; }
 .overview th.turned { height: 170px; padding: 0 2px 8px; vertical-align: bottom; width: 34px; min-width: 34px; }
 .turned span { writing-mode: vertical-rl; transform: rotate(180deg); font-weight: 500; white-space: nowrap; }

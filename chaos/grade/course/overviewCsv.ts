@@ -1,5 +1,6 @@
-import { doubtOf, pointsText, statusWords, type GradeResult } from '../result.js';
+import { doubtOf, hasScore, pointsText, statusWords, triedText } from '../result.js';
 import { assertionsIn, statusOf } from './overview.js';
+import type { CourseResult } from './students.js';
 
 const MONTH =
   '(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)(?:uary|ruary|ch|il|e|y|ust|t|tember|ober|ember)?';
@@ -14,35 +15,46 @@ const CONVERTED = new RegExp(
 const UNCHANGED = /^[1-9]\d{0,10}$/;
 
 /** The overview for programs: names stay as they are, unless a spreadsheet would run them as formulas. */
-export function overviewCsv(results: readonly GradeResult[]): string {
+export function overviewCsv(results: readonly CourseResult[]): string {
   return csvOf(results, withoutFormulas);
 }
 
 /** The overview for Excel, which recognizes UTF-8 only by the byte order mark. An apostrophe prevents a conversion. */
-export function spreadsheetCsv(results: readonly GradeResult[]): string {
+export function spreadsheetCsv(results: readonly CourseResult[]): string {
   const guard = (text: string): string =>
     CONVERTED.test(text) && !UNCHANGED.test(text) ? `'${text}` : withoutFormulas(text);
   return `\uFEFF${csvOf(results, guard)}`;
 }
 
-/** One line per submission, one column per assertion. */
-function csvOf(results: readonly GradeResult[], guard: (text: string) => string): string {
+/** One column per assertion, and one line per submission, or per student if they are known, as a grade book needs it. */
+function csvOf(results: readonly CourseResult[], guard: (text: string) => string): string {
   const assertions = assertionsIn(results);
   const parts = results[0]?.parts ?? [];
+  const hasStudents = results.some(({ students }) => students !== undefined);
   const head = [
-    ...['submission', 'points', 'max', ...parts.map(({ id }) => id), 'seconds'],
+    'submission',
+    ...(hasStudents ? ['student', 'student_id', 'email'] : []),
+    ...['points', 'max', ...parts.map(({ id }) => id), 'seconds'],
     ...assertions.map(({ id }) => id),
     'doubt',
   ];
-  const lines = results.map((result) => [
-    quoted(guard(result.name)),
-    pointsText(result.points),
-    pointsText(result.pointsMax),
-    ...result.parts.map(({ points }) => pointsText(points)),
-    String(Math.round(result.durationMs / 1_000)),
-    ...assertions.map((assertion) => statusWords[statusOf(result, assertion)]),
-    quoted(guard(doubtOf(result) ?? '')),
-  ]);
+  const textCell = (text: string): string => quoted(guard(text));
+  const lines = results.flatMap((result) => {
+    const { name, points, pointsMax, students = [] } = result;
+    const isScored = hasScore(result);
+    const doubts = [doubtOf(result), isScored ? undefined : triedText(result)];
+    const cells = [
+      ...[points, pointsMax, ...result.parts.map((part) => part.points)].map((each) =>
+        isScored ? pointsText(each) : '',
+      ),
+      String(Math.round(result.durationMs / 1_000)),
+      ...assertions.map((assertion) => statusWords[statusOf(result, assertion)]),
+      textCell(doubts.filter((doubt) => doubt !== undefined).join(' ')),
+    ];
+    const people = students.map((student) => [student.name, student.id, student.email]);
+    if (people.length === 0) people.push(hasStudents ? ['', '', ''] : []);
+    return people.map((person) => [...[name, ...person].map(textCell), ...cells]);
+  });
   return [head, ...lines].map((cells) => `${cells.join(',')}\n`).join('');
 }
 

@@ -3,6 +3,7 @@ import { readdirSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { UsageError } from '../../flags.js';
 import { isLitter, within } from '../subject/submissionFolder.js';
+import { studentsIn, type Student } from './students.js';
 
 const ARCHIVE = /\.(?:zip|tar|tgz|tar\.\w+|7z|rar)$/i;
 
@@ -11,6 +12,8 @@ export interface CourseFolder {
   readonly name: string;
   /** Its name need not be UTF-8. */
   readonly folder: Buffer;
+  /** Undefined unless the course is an export of Gradescope that names this folder. */
+  readonly students?: readonly Student[] | undefined;
 }
 
 export interface Course {
@@ -23,7 +26,7 @@ export interface Course {
 /**
  * Every subfolder, or link to a folder, except hidden ones and the results folder.
  *
- * @throws UsageError when there is none
+ * @throws UsageError when there is none, or when Gradescope's metadata cannot be read
  */
 export function courseIn(folder: string, out: string): Course {
   const entries = namesIn(folder)
@@ -34,7 +37,10 @@ export function courseIn(folder: string, out: string): Course {
     }))
     .filter(({ name }) => !name.startsWith('.') && !isLitter(name) && resolve(folder, name) !== out)
     .sort((one, other) => one.name.localeCompare(other.name, 'en', { numeric: true }));
-  const submissions = entries.filter((entry) => mayBeFolder(entry.folder));
+  const students = studentsIn(folder);
+  const submissions = entries
+    .filter((entry) => mayBeFolder(entry.folder))
+    .map((entry) => ({ ...entry, students: students.get(entry.name) }));
   const archives = entries
     .map(({ name }) => name)
     .filter((file) => ARCHIVE.test(file))

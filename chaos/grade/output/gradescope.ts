@@ -1,13 +1,18 @@
 import {
   costText,
+  hasScore,
   notesOf,
   pointsText,
   remarksOf,
   rulesOf,
   statusWords,
+  triedText,
   type GradeResult,
 } from '../result.js';
 import type { Row } from '../score.js';
+import { NOT_ASKED } from '../scorecard.js';
+import { obstacleText } from '../script/script.js';
+import { evidenceLines } from './evidenceText.js';
 
 /** Gradescope's `results.json`: https://gradescope-autograders.readthedocs.io/en/latest/specs/ */
 interface GradescopeResults {
@@ -32,26 +37,31 @@ interface GradescopeTest {
   readonly tags: readonly string[];
 }
 
+/** Without a score, the result is 0 points, and it lists only the assertions that were checked. */
 export function gradescopeResults(result: GradeResult): GradescopeResults {
   const { points, pointsMax, durationMs, rows } = result;
-  const notes = [`${pointsText(points)} of ${pointsText(pointsMax)} points.`, ...notesOf(result)];
+  const isScored = hasScore(result);
+  const headline = triedText(result) ?? `${pointsText(points)} of ${pointsText(pointsMax)} points.`;
   return {
-    score: points,
+    score: isScored ? points : 0,
     execution_time: Math.round(durationMs / 1_000),
-    output: notes.join('\n'),
+    output: [headline, ...notesOf(result)].join('\n'),
     output_format: 'text',
     visibility: 'visible',
-    tests: rows.map((row, place) => testOf(row, place, costText(row, result))),
+    tests: rows
+      .filter(({ summary }) => summary !== NOT_ASKED)
+      .map((row) => ({ ...testOf(row, result), ...(!isScored && { score: 0, max_score: 0 }) })),
   };
 }
 
-function testOf(row: Row, place: number, cost: string | undefined): GradescopeTest {
-  const { assertion, status, summary, details, points, pointsMax } = row;
+function testOf(row: Row, result: GradeResult): GradescopeTest {
+  const { assertion, status, summary, points, pointsMax } = row;
+  const cost = hasScore(result) ? costText(row, result) : undefined;
   const evidence =
-    status === 'pass' ? [] : [...details, ...rulesOf(row), '', `From the assignment: ${assertion.source}`];
+    status === 'pass' ? [] : [...evidenceOf(row, result), '', `From the assignment: ${assertion.source}`];
   return {
     name: assertion.title,
-    number: String(place + 1),
+    number: numberOf(row, result),
     score: points,
     max_score: pointsMax,
     status: status === 'pass' || status === 'notMeasured' ? 'passed' : 'failed',
@@ -65,4 +75,29 @@ function testOf(row: Row, place: number, cost: string | undefined): GradescopeTe
     visibility: 'visible',
     tags: [assertion.part, assertion.id],
   };
+}
+
+/** The same evidence is shown under one test only, to which the others refer. */
+function evidenceOf(row: Row, result: GradeResult): string[] {
+  const { assertion, status, summary, details, mayFollowFrom, script } = row;
+  const first = result.rows.find((other) =>
+    mayFollowFrom === undefined
+      ? status === 'notReached' && details.length > 0 && other.summary === summary
+      : other.assertion.id === mayFollowFrom,
+  );
+  if (first !== undefined && first !== row)
+    return [`The evidence is under test ${numberOf(first, result)}, "${first.assertion.title}".`];
+  const evidence = [...evidenceLines(row), ...rulesOf(row)];
+  const lines = evidence.length === 0 ? [] : ['', ...evidence];
+  if (script === undefined) return lines;
+  const { id } = assertion;
+  const repeat =
+    'obstacle' in script
+      ? obstacleText(script.obstacle, id)
+      : `On your own machine, run-tester.sh --only ${id} writes a diagram, and a Python script that reproduces this failure.`;
+  return [...lines, '', repeat];
+}
+
+function numberOf(row: Row, { rows }: GradeResult): string {
+  return String(rows.indexOf(row) + 1);
 }

@@ -1,19 +1,26 @@
 import {
   costText,
   failuresByCost,
+  hasScore,
+  isRepetition,
   notesOf,
   pointsText,
   remarksOf,
   rulesOf,
   statusWords,
+  triedText,
   type GradeResult,
 } from '../result.js';
+import type { Row } from '../score.js';
+import { obstacleText, scriptFileOf } from '../script/script.js';
+import { evidenceLines } from './evidenceText.js';
 
 /** The result as Markdown, to be sent to a student. */
 export function gradeMarkdown(result: GradeResult): string {
   const { name, points, pointsMax, rows } = result;
-  const lines = [`# ${plain(name)}: ${pointsText(points)} of ${pointsText(pointsMax)}`, ''];
-  for (const note of notesOf(result)) lines.push(`- ${cell(note)}`);
+  const score = hasScore(result) ? `${pointsText(points)} of ${pointsText(pointsMax)}` : 'no score';
+  const lines = [`# ${plain(name)}: ${score}`, ''];
+  for (const note of [triedText(result) ?? [], notesOf(result)].flat()) lines.push(`- ${cell(note)}`);
   for (const { id: part, title, points: earned, pointsMax: most } of result.parts) {
     lines.push('', `## ${title}: ${pointsText(earned)} of ${pointsText(most)}`, '');
     lines.push('| | assertion | points | what was seen |', '| --- | --- | --- | --- |');
@@ -27,7 +34,7 @@ export function gradeMarkdown(result: GradeResult): string {
   const failed = failuresByCost(result);
   if (failed.length > 0) lines.push('', '## What failed, call by call', '');
   for (const row of failed) {
-    const { assertion, summary, details } = row;
+    const { assertion, summary } = row;
     lines.push(
       `### Must hold: ${assertion.title}`,
       '',
@@ -36,11 +43,26 @@ export function gradeMarkdown(result: GradeResult): string {
       `From the assignment: *${assertion.source}*`,
       '',
     );
-    if (details.length > 0) lines.push('```text', ...details.map(fenced), '```', '');
-    if (row.rules !== undefined) lines.push(...rulesOf(row), '');
-    lines.push('Reproduce it with Python:', '', '```python', result.preamble, assertion.python, '```', '');
+    lines.push(...(isRepetition(row) ? [...remarksOf(row).map(plain), ''] : evidenceOf(row)));
   }
   return `${lines.join('\n').trimEnd()}\n`;
+}
+
+function evidenceOf(row: Row): string[] {
+  const evidence = evidenceLines(row);
+  const rules = rulesOf(row);
+  return [
+    ...(evidence.length === 0 ? [] : ['```text', ...evidence.map(fenced), '```', '']),
+    ...(rules.length === 0 ? [] : [...rules, '']),
+    ...scriptLines(row),
+  ];
+}
+
+function scriptLines({ script, assertion: { id } }: Row): string[] {
+  if (script === undefined) return [];
+  if ('obstacle' in script) return [plain(obstacleText(script.obstacle, id)), ''];
+  const heading = `To reproduce it, run \`${scriptFileOf(id)}\` with Python in the folder of your server. Its steps:`;
+  return [heading, '', '```python', ...script.steps.map(fenced), '```', ''];
 }
 
 function plain(text: string): string {

@@ -3,10 +3,13 @@ import { counted } from '../../../src/util/format.js';
 import { colours } from '../../report/styles.js';
 import { markup, trusted, type Markup } from '../../report/markup.js';
 import {
+  adviceOf,
   costOf,
   costText,
   durationText,
   failuresByCost,
+  hasScore,
+  isRepetition,
   notesOf,
   pointsText,
   remarksOf,
@@ -16,6 +19,8 @@ import {
   type GradeResult,
 } from '../result.js';
 import type { Row, ScoredPart, Status } from '../score.js';
+import { obstacleText, scriptFileOf } from '../script/script.js';
+import { OUTPUT_HEADING } from './evidenceText.js';
 import { diagramFigure, diagramStyles } from './diagram.js';
 import { gradeStyles } from './styles.js';
 
@@ -30,7 +35,7 @@ export function gradePage(result: GradeResult): string {
   const page = markup`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-<title>${pointsText(points)} of ${pointsText(pointsMax)}: ${name}</title>
+<title>${hasScore(result) ? `${pointsText(points)} of ${pointsText(pointsMax)}` : 'No score'}: ${name}</title>
 <style>${trusted(colours + gradeStyles + diagramStyles)}</style></head>
 <body><main>
 ${head(result)}
@@ -55,9 +60,9 @@ function head(result: GradeResult): Markup {
   const machine =
     allowance === 1 ? 'time limits as in the assignment' : `slow or busy: all time limits × ${allowance}`;
   return markup`<header class="score ${full ? 'pass' : 'fail'}">
-<p class="points"><strong>${pointsText(points)}</strong> <span>of ${pointsText(pointsMax)}</span></p>
+<p class="points">${hasScore(result) ? markup`<strong>${pointsText(points)}</strong> <span>of ${pointsText(pointsMax)}</span>` : markup`<span>no score</span>`}</p>
 <div><h1>${name}</h1>
-<p class="bars">${parts.map(bar)}</p>
+<p class="bars">${hasScore(result) ? parts.map(bar) : undefined}</p>
 <p class="tally">${counted(count('pass'), 'assertion')} passed, ${count('fail')} failed, ${count('notReached')} not reached${count('notMeasured') > 0 ? `, ${count('notMeasured')} not measured` : ''}.</p>
 ${[...notesOf(result), triedText(result)].map((note) => (note === undefined ? undefined : markup`<p class="note">${note}</p>`))}</div>
 </header>
@@ -70,26 +75,37 @@ function bar({ title, points, pointsMax }: ScoredPart): Markup {
 
 /** All that a student needs for one mistake. */
 function failureCard(row: Row, result: GradeResult): Markup {
-  const { manyClients, preamble } = result;
-  const { assertion, summary, details, rules, diagram } = row;
+  const { manyClients } = result;
+  const { assertion, summary, details, diagram, output = [], mayFollowFrom } = row;
+  const rules = adviceOf(row);
   const cost = costText(row, result);
-  const { id, title, source, python } = assertion;
+  const { id, title, source } = assertion;
   const calls =
     details.length === 0
       ? undefined
-      : markup`<details open><summary>${diagram === undefined ? 'Details' : 'Calls, answers and faults'}</summary><pre class="calls">${details.join('\n')}</pre></details>`;
+      : markup`<details${isRepetition(row) ? undefined : trusted(' open')}><summary>${diagram === undefined ? 'Details' : 'Calls, answers and faults'}</summary><pre class="calls">${details.join('\n')}</pre></details>`;
+  const printed =
+    output.length === 0
+      ? undefined
+      : markup`<details open><summary>${OUTPUT_HEADING}</summary><pre class="calls">${output.join('\n')}</pre></details>`;
   return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>costs ${counted(costOf(row, result), 'point')}</small></h3>
 <p class="seen">${summary}</p>${cost && markup`<p class="remark">${cost}</p>`}${remarksOf(row).map((remark) => markup`<p class="remark">${remark}</p>`)}
-${calls}${diagram && diagramFigure(diagram)}${rules && markup`<p>${RULES_HEADING}</p><ul>${rules.map((rule) => markup`<li>${rule}</li>`)}</ul>`}${
+${mayFollowFrom && markup`<p><a href="#${mayFollowFrom}">The evidence is under ${mayFollowFrom}.</a></p>`}${calls}${diagram && diagramFigure(diagram)}${printed}${rules.length === 0 ? undefined : markup`<p>${RULES_HEADING}</p><ul>${rules.map((rule) => markup`<li>${rule}</li>`)}</ul>`}${
     manyClients !== null && isOfMany(row)
       ? markup`<p><a href="${manyClients}#bad-history">A timeline of the operations that show this failure</a></p>`
       : undefined
   }
-<details><summary>Reproduce it with Python</summary><pre>${preamble}
-${python}</pre></details>
-<p>To check only this assertion, add <code>--only ${id}</code> to the command.</p>
+${reproduction(row)}
 <p class="source">From the assignment: <q>${source}</q></p></article>
 `;
+}
+
+function reproduction({ script, assertion: { id } }: Row): Markup {
+  if (script !== undefined && 'obstacle' in script)
+    return markup`<p>${obstacleText(script.obstacle, id)}</p>`;
+  const file = scriptFileOf(id);
+  return markup`${script && markup`<details><summary>Reproduce it with Python</summary><p>Run <a href="${file}">${file}</a> in the folder of your server. It starts the servers, and takes these steps:</p><pre>${script.steps.join('\n')}</pre></details>`}
+<p>To check only this assertion, add <code>--only ${id}</code> to the command.</p>`;
 }
 
 /** Each reason once, however many assertions it has kept from being tried. */

@@ -9,6 +9,7 @@ import {
   doubtOf,
   durationText,
   failuresByCost,
+  isRepetition,
   notesOf,
   pointsText,
   remarksOf,
@@ -27,8 +28,6 @@ const LINES_MAX = 12;
 /** Prints the result of each assertion on stdout as soon as it is known. */
 export class Terminal implements GradingListener {
   private reason: string | undefined;
-  /** The failures whose rules were printed. A failure that shares evidence with one of them does not repeat the rules. */
-  private readonly explained = new Set<string>();
 
   constructor(private readonly write: (text: string) => void) {}
 
@@ -67,7 +66,8 @@ export class Terminal implements GradingListener {
   }
 
   onAssertion({ id, title }: Assertion, result: AssertionResult): void {
-    const { status, summary, details } = result;
+    const { status, summary } = result;
+    const details = isRepetition(result) ? [] : result.details;
     this.line(
       `  ${coloured(colours[status], signs[status])} ${status === 'fail' ? 'must hold: ' : ''}${title}`,
     );
@@ -85,8 +85,8 @@ export class Terminal implements GradingListener {
       for (const line of lines) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;
-    const rules = this.explained.has(result.mayFollowFrom ?? '') ? [] : rulesOf(result);
-    if (rules.length > 0) this.explained.add(id);
+    // The report has the messages between the servers, or else the list of general advice.
+    const rules = result.rules?.length === 1 ? rulesOf(result) : [];
     for (const remark of [...remarksOf(result), ...rules]) this.indented(remark);
     if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
   }

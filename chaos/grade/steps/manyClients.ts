@@ -198,7 +198,9 @@ function findingsOf(
   excerpt: Excerpt | undefined,
 ): (readonly [id: string, finding: Finding])[] {
   const evidence = [
-    ...(excerpt?.lines() ?? details.slice(0, DETAILS_MAX)),
+    ...(excerpt === undefined
+      ? details.slice(0, DETAILS_MAX)
+      : [`${excerpt.timeline.size} servers, in the part with many clients`, ...excerpt.lines()]),
     ...(name === 'a leader within 5 s' ? lastWords : []),
   ];
   const status = verdict === 'unknown' ? 'notReached' : verdict;

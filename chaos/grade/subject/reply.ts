@@ -80,7 +80,8 @@ export function inWords(value: unknown): string {
   return text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)}...` : text;
 }
 
-function pythonText(value: unknown): string {
+/** A Python expression of any length. */
+export function pythonText(value: unknown): string {
   if (value === null || value === undefined) return 'None';
   if (value === true) return 'True';
   if (value === false) return 'False';

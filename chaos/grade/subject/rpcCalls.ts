@@ -25,10 +25,10 @@ export function recordCall(
 ): { readonly id: number; readonly reply: Promise<Reply> } {
   const { client, server, method, params } = call;
   const text = `${method}(${params.map(inWords).join(', ')})`;
-  const timed = timeline.begin({ client, server, text, kind: kindOf(call) });
+  const timed = timeline.begin({ client, server, text, kind: kindOf(call), request: { method, params } });
   const end = (reply: Reply): Reply => {
     const leads = method === 'isLeader' ? asTruth(reply) : undefined;
-    timeline.end(timed, reply, { text: replyText(reply), isResult: reply.kind === 'value', leads });
+    timeline.end(timed, reply, { text: replyText(reply), isResult: reply.kind === 'value', leads, reply });
     return reply;
   };
   const reply = outcome.then(

@@ -58,9 +58,14 @@ export class ServerLog {
   /**
    * The last lines that may explain something: no access lines, no duplicates, and the last error even if chatter
    * followed it.
+   *
+   * @param from the offset in the file from which lines count, up to `to`
    */
-  lastWords(): string[] {
-    const newestFirst = [...new Set(this.lastLines().reverse())].filter((line) => !ACCESS_LINE.test(line));
+  lastWords(from = 0, to = this.size): string[] {
+    const start = Math.max(from, to - TAIL_BYTES);
+    const newestFirst = [...new Set(this.linesFrom(start, Math.max(0, to - start)).reverse())].filter(
+      (line) => !ACCESS_LINE.test(line),
+    );
     const words = newestFirst.slice(0, LAST_WORDS);
     const error = newestFirst.find(isErrorLine);
     if (error !== undefined && !words.includes(error)) words.push(error);
@@ -85,8 +90,8 @@ export class ServerLog {
     return this.linesFrom(Math.max(0, this.size - TAIL_BYTES));
   }
 
-  private linesFrom(position: number): string[] {
-    const text = this.read(position, TAIL_BYTES).toString('utf8');
+  private linesFrom(position: number, length = TAIL_BYTES): string[] {
+    const text = this.read(position, length).toString('utf8');
     return text
       .split('\n')
       .map((line) => line.slice(0, LINE_LENGTH_MAX).trimEnd())

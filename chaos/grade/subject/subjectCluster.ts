@@ -86,6 +86,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     const cluster = new SubjectCluster(options, own, routes, spare.slice(size));
     // The traceback of an earlier run must not explain a failure of this one.
     for (const id of cluster.ids) rmSync(cluster.log(id).file, { force: true });
+    cluster.timeline.output.watch(cluster.ids.map((id) => cluster.log(id)));
     letRead(cluster.layout.folder, submission.confinement);
     for (const link of cluster.network.links) {
       cluster.addProxy(link.callee, link);
@@ -212,6 +213,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   protected cleanUp(): void {
     this.isClosed = true;
     this.memoryWatch?.end();
+    this.timeline.output.stop();
     for (const id of this.ids) this.log(id).shorten();
     rmSync(this.layout.folder, { recursive: true, force: true, maxRetries: 5 });
   }

@@ -2,7 +2,15 @@
 import { counted } from '../../../src/util/format.js';
 import { duration } from '../../format.js';
 import { callEvents, faultText, mergeEvents, timeText, type CallEvent, type PeerEvent } from './events.js';
-import { contextCalls, faultsIn, stateText, type Excerpt, type Period } from './excerpt.js';
+import {
+  checkStartOf,
+  contextCalls,
+  faultsIn,
+  networkChangesBefore,
+  stateText,
+  type Excerpt,
+  type Period,
+} from './excerpt.js';
 import { readPeerCalls, type PeerCall } from './peerCalls.js';
 import { mentionTests, rankPeerCalls } from './ranking.js';
 import { conditionsAt, GRADER, WAITED_MS, type Condition, type TimedCall } from './timeline.js';
@@ -115,12 +123,14 @@ export async function drawDiagram(excerpt: Excerpt): Promise<Diagram> {
   };
 }
 
-function beginningOf({ timeline, origin, from, calls, marked }: Excerpt): number {
-  if (marked.size === 0) return from;
+/** The moment at which the diagram of an excerpt begins. It never leaves out a cut link or a held message of its check. */
+export function beginningOf({ timeline, origin, from, calls, marked }: Excerpt): number {
+  const firstChangeAt = networkChangesBefore(timeline, from)[0]?.at ?? from;
+  if (marked.size === 0) return firstChangeAt;
   const leadInMs = calls.every(({ client }) => client === GRADER)
     ? LEAD_IN_MS.oneClient
     : LEAD_IN_MS.manyClients;
-  return Math.max(origin, from - leadInMs, ...timeline.checkStarts.filter((moment) => moment <= from));
+  return Math.min(firstChangeAt, Math.max(origin, from - leadInMs, checkStartOf(timeline, from)));
 }
 
 /** The calls of the proof are open. The other calls of its period, but not the polls, can be unfolded. */
@@ -188,8 +198,9 @@ function addRepeat(row: PeerRow, ms: number, text: string): void {
 }
 
 function peerArrow(row: PeerRow, base: Omit<RowBase, 'isOpen'>): Arrow {
-  const { from, to, text, hasFailed, isOpen, repeats } = row;
-  const answer = row.answer && row.answer + delayText(row, base.conditions[to] === 'paused');
+  const { from, to, text, hasFailed, isOpen, repeats, late } = row;
+  const lateText = late === undefined ? '' : ` (the grader delivered this ${late} late)`;
+  const answer = row.answer && row.answer + delayText(row, base.conditions[to] === 'paused') + lateText;
   return {
     ...base,
     type: 'call',

@@ -83,10 +83,30 @@ export class Excerpt implements Period {
       another.marked.has(Math.max(...one.marked));
     return this.timeline === other.timeline && (isRevealedIn(this, other) || isRevealedIn(other, this));
   }
+
+  overlaps(other: Excerpt): boolean {
+    return this.timeline === other.timeline && this.from <= other.to && other.from <= this.to;
+  }
+}
+
+/** Whether a line of a failure's details comes from its excerpt. */
+export function isEventLine(line: string): boolean {
+  return /^-?[\d.]+ s {2}/.test(line);
 }
 
 export function faultsIn({ faults }: Timeline, { from, to }: Period): Fault[] {
   return faults.filter(({ at }) => at >= from && at <= to);
+}
+
+/** The moment at which the check began that was in progress at this moment. */
+export function checkStartOf({ checkStarts, origin }: Timeline, moment: number): number {
+  return checkStarts.findLast((start) => start <= moment) ?? origin;
+}
+
+/** What the check in progress has done to the network before this moment. */
+export function networkChangesBefore(timeline: Timeline, moment: number): Fault[] {
+  const from = checkStartOf(timeline, moment);
+  return timeline.faults.filter(({ kind, at }) => kind === 'network' && at >= from && at < moment);
 }
 
 /** The calls that every excerpt of this period shows: hooks without a result, and polls that found a change of leader. */
@@ -117,7 +137,9 @@ export function stateText(timeline: Timeline, moment: number): string {
     ({ answer }) => answer?.leads === true && answer.at <= moment,
   );
   const leader = last === undefined ? '' : `; the last leader that was seen is server ${last.server}`;
-  return (clauses.length === 0 ? 'all servers are up' : listed(clauses)) + leader;
+  const changes = networkChangesBefore(timeline, moment).map(({ text }) => text);
+  const network = changes.length === 0 ? '' : `; earlier in the network: ${changes.join(', then ')}`;
+  return (clauses.length === 0 ? 'all servers are up' : listed(clauses)) + leader + network;
 }
 
 function isHook({ kind }: TimedCall): boolean {
@@ -129,7 +151,7 @@ function isShownAsFault(call: TimedCall): boolean {
 }
 
 /** The polls in which a server began to claim that it is the leader, or ceased to although it had no fault. */
-function leaderChanges({ calls, faults }: Timeline): TimedCall[] {
+export function leaderChanges({ calls, faults }: Timeline): TimedCall[] {
   const claimedAt = new Map<number, number>();
   return calls.filter(({ server, sentAt, answer }) => {
     if (answer?.leads === undefined) return false;

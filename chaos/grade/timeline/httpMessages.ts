@@ -1,7 +1,8 @@
 // Splits the recorded bytes of a connection into HTTP messages. Students' servers speak HTTP/1.0 as well as 1.1, and
 // some write their own, so this accepts more than the product's parser does, and never fails.
 import { gunzipSync, inflateSync } from 'node:zlib';
-import type { Chunk } from './peerTraffic.js';
+import type { Ends } from './cutXml.js';
+import { END_BYTES, type Chunk } from './peerTraffic.js';
 
 const HEAD_BYTES_MAX = 16 * 1_024;
 export const INFLATED_BYTES_MAX = 4 * 1_024 * 1_024;
@@ -24,10 +25,40 @@ interface Http {
   readonly headers: ReadonlyMap<string, string>;
   /** Undefined if it is incomplete. */
   readonly body: Buffer | undefined;
+  /** The ends of a body whose middle the ring has cut out. */
+  readonly ends?: Ends;
 }
 
 /** @param chunks those of one direction of one connection */
 export function* splitMessages(chunks: readonly Chunk[]): Generator<Message> {
+  if (chunks.every(({ cutBytes }) => cutBytes === 0)) {
+    yield* splitWhole(chunks);
+    return;
+  }
+  // Lengths cannot be followed across a cut, but a message nearly always begins with a chunk.
+  const groups: [Chunk, ...Chunk[]][] = [];
+  for (const chunk of chunks) {
+    const last = groups.at(-1);
+    if (last === undefined || FIRST_LINE.test(textAt(chunk.bytes, 0))) groups.push([chunk]);
+    else last.push(chunk);
+  }
+  for (const group of groups)
+    if (group.some(({ cutBytes }) => cutBytes > 0)) yield readCutMessage(group);
+    else yield* splitWhole(group);
+}
+
+export function endsOf(body: Buffer): Ends {
+  return { head: body.toString('utf8', 0, END_BYTES), tail: body.subarray(-END_BYTES).toString('utf8') };
+}
+
+function readCutMessage(chunks: readonly [Chunk, ...Chunk[]]): Message {
+  const kept = Buffer.concat(chunks.map(({ bytes }) => bytes));
+  const size = chunks.reduce((sum, { cutBytes }) => sum + cutBytes, kept.length);
+  const http = readMessage(kept)?.http;
+  return { chunk: chunks[0], size, http: http && { ...http, body: undefined, ends: endsOf(kept) } };
+}
+
+function* splitWhole(chunks: readonly Chunk[]): Generator<Message> {
   const stream = Buffer.concat(chunks.map(({ bytes }) => bytes));
   let offset = 0;
   let chunkEnd = 0;
@@ -49,6 +80,7 @@ export function* splitMessages(chunks: readonly Chunk[]): Generator<Message> {
 export function wholeRequests(chunks: readonly Chunk[]): Buffer[] {
   return [...new Set(chunks.map(({ connection }) => connection))].flatMap((connection) => {
     const own = chunks.filter((chunk) => chunk.isRequest && chunk.connection === connection);
+    if (own.some(({ cutBytes }) => cutBytes > 0)) return [];
     const stream = Buffer.concat(own.map(({ bytes }) => bytes));
     let end = 0;
     return [...splitMessages(own)].flatMap(({ size, http }) => {

@@ -1,5 +1,8 @@
 import type { ServerId } from '../../../lab/kit/runRecord.js';
+import type { RpcParameter } from '../../calls/rpcClient.js';
+import type { Reply } from '../subject/reply.js';
 import { PeerTraffic } from './peerTraffic.js';
+import { ServerOutput } from './serverOutput.js';
 
 /** The grader's own client, which also calls the hooks. Each of many concurrent clients has a name of its own. */
 export const GRADER = 'grader';
@@ -17,6 +20,8 @@ export interface TimedCall {
   readonly server: ServerId;
   /** For example `updatefile("a", 1, ["h"])`. */
   readonly text: string;
+  /** Present if it is an XML-RPC call. */
+  readonly request?: { readonly method: string; readonly params: readonly RpcParameter[] };
   /** A `poll` is shown if its answer has changed, and a `statePoll` only if it has found a change of leader. */
   readonly kind: 'call' | 'poll' | 'statePoll' | 'crash' | 'restore';
   readonly sentAt: number;
@@ -31,6 +36,8 @@ interface Answer {
   readonly isResult: boolean;
   /** Whether the server claims to be the leader, if the call has found that out. */
   readonly leads?: boolean | undefined;
+  /** Present if it answers an XML-RPC call. */
+  readonly reply?: Reply;
 }
 
 export interface Fault {
@@ -47,6 +54,7 @@ export type Condition = 'up' | 'crashed' | 'paused' | 'not running';
 /** Everything that happened to one cluster: the clients' calls, the faults, and the traffic between the servers. */
 export class Timeline {
   readonly origin = performance.now();
+  readonly output = new ServerOutput();
   /** In the order in which they were sent. */
   readonly calls: TimedCall[] = [];
   /** The moments at which a check or a scenario began. */
@@ -68,7 +76,7 @@ export class Timeline {
   }
 
   /** Records a call that is being sent. */
-  begin(call: Pick<TimedCall, 'client' | 'server' | 'text' | 'kind'>): TimedCall {
+  begin(call: Pick<TimedCall, 'client' | 'server' | 'text' | 'kind' | 'request'>): TimedCall {
     const timed = { ...call, id: this.calls.length, sentAt: performance.now(), answer: undefined };
     this.calls.push(timed);
     this.callsByReply.set(timed, timed);

@@ -104,7 +104,7 @@ describe('grade: a course with untidy submissions', function () {
     const older = {
       ...rubric,
       weights,
-      assignment: { name: 'messages', preamble: 'other' },
+      assignment: { name: 'messages', consistency: 'other' },
     };
     writeFileSync(join(home, 'out', 'course.json'), JSON.stringify({ command, rubric: older }));
     const result = { ...(JSON.parse(read('one/grade.json')) as GradeResult), release: undefined };

@@ -152,9 +152,9 @@ describe('grade: the grader', function () {
     const { program, out } = grade(start, servers, '--only', 'nothing-lost');
     expect(await program.closed, program.stdout + program.stderr).to.equal(1);
     expect(idsWith('fail', resultIn(out))).to.deep.equal(['nothing-lost']);
-    expect(readFileSync(join(out, 'report.md'), 'utf8')).to.contain(
-      'Vote only for a candidate whose last entry',
-    );
+    expect(readFileSync(join(out, 'results.json'), 'utf8'))
+      .to.match(/server \d to server \d: surfstore\.requestVote\(.*?\) -> \[\d+, True\]/)
+      .and.not.contain('General advice');
   });
 
   it('passes servers that replay their log after a crash, or find the files of an earlier cluster', async () => {

@@ -1,6 +1,14 @@
 import { expect } from 'chai';
 import { execFileSync, spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { root } from '../../../lab/cluster/program.js';
@@ -126,15 +134,21 @@ describe('grade: the autograder for Gradescope', function () {
       folderWith({ 'my.yaml': 'version: 2\npoints: { election: 40, replication: 60 }\n' }),
       'my.yaml',
     );
-    const source = unpackedZip(...start, '--only', 'starts,first-update', '--rubric', rubric);
+    const source = unpackedZip(...start, '--part', 'election', '--rubric', rubric);
     const { score, tests } = grade(source, { 'server.py': 'import no_such_module\n' });
     expect(score).to.equal(0);
     const counted = tests.filter((test) => test.max_score > 0);
-    expect(counted.map(({ tags, max_score: most }) => [tags[1], most])).to.deep.equal([
-      ['starts', 40],
-      ['first-update', 60],
-    ]);
+    expect(counted.reduce((sum, test) => sum + test.max_score, 0)).to.be.closeTo(40, 1e-9);
     expect(counted[0]?.output).to.contain('no_such_module');
+  });
+
+  it('confines a submission unless the zip file was built with --no-confine', () => {
+    const folderOf = (...flags: readonly string[]): string | undefined => {
+      const source = unpackedZip(...start, '--part', 'election', ...flags);
+      return grade(source, { 'server.py': 'import os\nraise SystemExit(os.getcwd())\n' }).tests[0]?.output;
+    };
+    expect(folderOf()).to.contain('/surfstore-submission-');
+    expect(folderOf('--no-confine')).to.match(/\/submission$/m);
   });
 
   it('holds only the grader, and no solution', () => {
@@ -152,7 +166,9 @@ describe('grade: the autograder for Gradescope', function () {
 
   for (const { name, flags, file, source, message } of languages)
     it(`builds and starts a submission in ${name}, and shows the compiler's message for a wrong one`, () => {
-      const unpacked = unpackedZip('--assignment', 'messages', '--only', 'starts', ...flags);
+      const unpacked = unpackedZip('--assignment', 'messages', ...flags);
+      // These servers can do no more than start.
+      appendFileSync(join(unpacked, 'flags'), '--only\0starts\0');
       const right = grade(unpacked, { [file]: source });
       expect(right.tests[0]?.status, right.tests[0]?.output).to.equal('passed');
       const wrong = grade(unpacked, { [`project/${file}`]: `) ${source}` });
@@ -196,7 +212,7 @@ describe('grade: the autograder for Gradescope', function () {
   for (const { args, complaint } of [
     { args: [], complaint: '--start is missing' },
     { args: ['--start', 'python3 server.py {id}'], complaint: '--start has no {config}' },
-    { args: [...start, '--only', 'everything'], complaint: 'There is no assertion everything' },
+    { args: [...start, '--only', 'starts'], complaint: '--only gives no score' },
     { args: [...start, '--cwd', 'here'], complaint: '--cwd is not for Gradescope' },
     { args: [...start, '--rubric', 'no.yaml'], complaint: 'the rubric cannot be read' },
     { args: [...start, '--packages', 'g++; make'], complaint: 'g++; is not the name of a Debian package' },

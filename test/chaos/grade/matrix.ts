@@ -50,6 +50,7 @@ const surfstore: Expectations = {
   'refuses-everything': ['alone', 'third-elects'],
   nonsense: ['alone', 'third-elects'],
   'exception-after-write': ['calls-answered', 'one-of-concurrent'],
+  'exception-in-vote': ['third-elects'],
   hangs: ['alone', 'third-elects'],
   'does-not-start': ['starts'],
 };

@@ -11,7 +11,7 @@ import { gradePage } from '../../../chaos/grade/output/page.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
 import { failuresByCost } from '../../../chaos/grade/result.js';
-import { NO_TIME_LEFT, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
+import { NO_TIME_LEFT, NOT_ASKED, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
 import { Excerpt } from '../../../chaos/grade/timeline/excerpt.js';
 import { GRADER, Timeline } from '../../../chaos/grade/timeline/timeline.js';
 import { sampleGrade } from './support/sample.js';
@@ -19,6 +19,7 @@ import { sampleGrade } from './support/sample.js';
 const broken = sampleGrade('group <7> | a', {
   'update-waits': {
     status: 'fail',
+    script: { servers: 5, steps: ['crash(0, 1, 3)'] },
     summary: 'updatefile("a", 1, ["waits"]) gave True after 2.4 s.',
     details: [
       'server 2: updatefile("a", 1, ["waits"]) -> True (2400 ms)',
@@ -81,7 +82,7 @@ describe('grade: outputs', () => {
     expect(text).to.match(/^# group \\<7\\> \| a: 9\.37 of 15\n/);
     expect(text).to.contain('### Must hold: without a majority no update is answered');
     expect(text).to.contain('server 2: updatefile("a", 1, ["waits"]) -> True (2400 ms)');
-    expect(text).to.contain("leader().updatefile('k', 1, ['h'])  # waits until one is restored");
+    expect(text).to.contain('reproduce-update-waits.py').and.contain('```python\ncrash(0, 1, 3)\n```');
     expect(text).not.to.contain('\u001b');
   });
 
@@ -169,7 +170,7 @@ describe('grade: outputs', () => {
     for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
       expect([...new Set(text.match(/The failure of [^:]*: fix that first/g))]).to.have.members([
         'The failure of next-leader has prevented this test: fix that first',
-        'The failure of keeps-all rests on one of the same calls: fix that first',
+        'The failure of keeps-all shows the same events: fix that first',
       ]);
   });
 
@@ -234,6 +235,46 @@ describe('grade: outputs', () => {
     });
     expect(page.match(/server 0 wrote: KeyError/g)).to.have.length(1);
     expect(page).to.contain('2 assertions').and.contain('href="logs/five/server0.log"');
+  });
+
+  it('a text of a server is cut, however long it is', () => {
+    const text = `a fault: ${'x'.repeat(3_000_000)} KeyError`;
+    const result = sampleGrade('a', {
+      stable: { status: 'fail', summary: text, details: [text], remarks: [text] },
+    });
+    expect(JSON.stringify(result).length).to.be.below(50_000);
+    expect(gradeMarkdown(result)).to.contain('x KeyError');
+  });
+
+  describe('a run that has left assertions out', () => {
+    const gradeWithout = (isLeftOut: (assertion: (typeof assertions)[number]) => boolean) =>
+      sampleGrade(
+        'a',
+        Object.fromEntries(
+          assertions.filter(isLeftOut).map(({ id }) => [id, { status: 'notMeasured', summary: NOT_ASKED }]),
+        ),
+      );
+
+    it('has no score in any output', () => {
+      const result = gradeWithout(({ id }) => id !== 'starts');
+      const { score, tests, output } = gradescopeResults(result);
+      expect([score, ...tests.map((test) => test.max_score)]).to.deep.equal([0, 0]);
+      expect(output).to.contain('without --only');
+      expect(overviewCsv([result])).to.match(/\na,,,,.*without --only/);
+      for (const text of [
+        gradeMarkdown(result),
+        gradePage(result),
+        overviewPage([result]),
+        scoreText(result),
+      ])
+        expect(text).to.contain('no score');
+    });
+
+    it('has the score of a part that it has checked in full', () => {
+      const result = gradeWithout(({ part }) => part !== 'election');
+      expect(gradescopeResults(result).score).to.equal(7.5);
+      expect(overviewCsv([result])).to.contain('\na,7.5,7.5,');
+    });
   });
 
   describe('the overview of a course', () => {

@@ -108,9 +108,9 @@ describe('grade: the rubric', () => {
       expect(all.map(({ id }) => id)).to.include.members(
         caps.flatMap((cap) => ('unless' in cap ? cap.unless : cap.ifFails)),
       );
-      for (const { id, part, title, source, python, weight } of all) {
+      for (const { id, part, title, source, weight } of all) {
         expect(
-          [title, source, python].every((text) => text.length > 10),
+          [title, source].every((text) => text.length > 10),
           id,
         ).to.equal(true);
         expect(parts.map((each) => each.id)).to.include(part);

@@ -1,18 +1,29 @@
 import { expect } from 'chai';
+import { appendFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { diagramFigure } from '../../../chaos/grade/output/diagram.js';
+import { gradescopeResults } from '../../../chaos/grade/output/gradescope.js';
+import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { defaultRubric } from '../../../chaos/grade/rubric.js';
+import { Scorecard, type Finding } from '../../../chaos/grade/scorecard.js';
+import { scriptOf } from '../../../chaos/grade/script/script.js';
+import { ServerLog } from '../../../chaos/grade/subject/serverLog.js';
 import { drawDiagram, type Arrow } from '../../../chaos/grade/timeline/diagram.js';
 import { Excerpt } from '../../../chaos/grade/timeline/excerpt.js';
 import { readPeerCalls } from '../../../chaos/grade/timeline/peerCalls.js';
 import { PeerTraffic } from '../../../chaos/grade/timeline/peerTraffic.js';
 import { GRADER, Timeline, type TimedCall } from '../../../chaos/grade/timeline/timeline.js';
 import { Trace } from '../../../chaos/grade/timeline/trace.js';
+import { stopEverything } from '../../../lab/cluster/cluster.js';
 import {
   serializeFault,
   serializeMethodCall,
   serializeMethodResponse,
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
+import { folderWith } from './support/folders.js';
+import { sampleGrade } from './support/sample.js';
 
 let now = 0;
 
@@ -28,7 +39,7 @@ const ok = (body: string): string =>
 function converse(
   traffic: PeerTraffic,
   turns: readonly (string | Buffer)[],
-  link = { caller: 0, callee: 1 },
+  link: Parameters<PeerTraffic['record']>[0] = { caller: 0, callee: 1 },
 ): void {
   const connection = { hasCallerClosed: false };
   for (const [turn, content] of turns.entries()) {
@@ -48,7 +59,7 @@ class Recording {
 
   send(server: number, text: string, kind: TimedCall['kind'] = 'call'): TimedCall {
     now += 10;
-    return this.timeline.begin({ client: GRADER, server, text, kind });
+    return this.timeline.begin({ client: GRADER, server, text, kind, request: { method: text, params: [] } });
   }
 
   answer(call: TimedCall, text: string, isResult = true): TimedCall {
@@ -251,9 +262,23 @@ describe('grade: the timeline', () => {
         'Content-Encoding: gzip\r\n',
       );
       for (let count = 0; count < 50; count += 1) converse(traffic, [large, ok(answer)]);
-      const { calls, droppedUntil } = await readPeerCalls(traffic, { from: 0, to: Infinity }, () => false);
-      expect(calls.map(({ at }) => at)).to.deep.equal([89, 91, 93, 95, 97, 99]);
-      expect(droppedUntil).to.equal(87);
+      const { calls } = await readPeerCalls(traffic, { from: 0, to: Infinity }, () => false);
+      expect(calls).to.have.length(50);
+      expect(calls.filter(({ method }) => method === 'f').map(({ at }) => at)).to.deep.equal([
+        89, 91, 93, 95, 97, 99,
+      ]);
+    });
+
+    it('are cut in the middle, and not dropped, if each holds a whole log', async () => {
+      const traffic = new PeerTraffic(400_000);
+      const log = Array.from({ length: 2_000 }, (_, index) => `entry ${index}`);
+      const append = post(serializeMethodCall('append', [3, log, 7]));
+      for (let count = 0; count < 50; count += 1) converse(traffic, [append, ok(answer)]);
+      const texts = await textsOf(traffic);
+      expect(texts).to.have.length(50);
+      expect(texts[0]).to.contain('bytes in all');
+      for (const text of texts)
+        expect(text).to.match(/^append\(3, \["entry 0", .*"entry 1999"\], 7\) -> \[3, False\]$/);
     });
 
     it('do not include the rest of a request whose beginning was dropped', async () => {
@@ -340,6 +365,119 @@ describe('grade: the timeline', () => {
     it("shows a server's text as text", async () => {
       const diagram = await drawDiagram(recordLoss().excerpt);
       expect(diagramFigure(diagram).markup).to.contain('&lt;i&gt;lost').and.not.contain('<i>lost');
+    });
+  });
+
+  it('a script keeps two crashes apart if a call lies between them, however close they are', () => {
+    const recording = new Recording();
+    recording.hook('crash', 1);
+    const update = recording.call(2, 'update', 'True');
+    recording.hook('crash', 2, 0);
+    const script = scriptOf(recording.excerpt(update, recording.call(1, 'map', '{}')));
+    const steps = script !== undefined && 'steps' in script ? script.steps : [];
+    expect(steps.flatMap((step) => /crash\(.*\)|"update"/.exec(step) ?? [])).to.deep.equal([
+      'crash(1)',
+      '"update"',
+      'crash(2, 0)',
+    ]);
+  });
+
+  describe('the evidence on Gradescope', () => {
+    afterEach(stopEverything);
+
+    /** The output of each test, if these failures come to light together. */
+    async function outputsOf(excerpts: Readonly<Record<string, Excerpt>>): Promise<string[]> {
+      const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
+      const findingOf = (excerpt: Excerpt): Finding => ({
+        status: 'fail',
+        summary: 'It is wrong.',
+        details: excerpt.lines(),
+        rules: ['One rule.', 'Another rule.'],
+        excerpt,
+      });
+      card.recordProofs(Object.entries(excerpts).map(([id, excerpt]) => [id, findingOf(excerpt)]));
+      await card.drawDiagrams();
+      const { tests } = gradescopeResults({ ...sampleGrade('a'), ...card.score() });
+      return Object.keys(excerpts).map((id) => tests.find(({ tags }) => tags.includes(id))?.output ?? '');
+    }
+
+    it('has the messages between the servers instead of general advice, once for each race', async () => {
+      const recording = new Recording();
+      const update = recording.call(0, 'update()', 'True');
+      recording.peerCall(2, 1, 'vote', [2], true);
+      const version = recording.call(2, 'version()', '0');
+      const [lost, stale] = await outputsOf({
+        'nothing-lost': recording.excerpt(update, recording.call(2, 'map()', '{}')),
+        linearizable: recording.excerpt(version),
+      });
+      expect(lost).to.contain('server 2 to server 1: vote(2) -> True').and.not.contain('General advice');
+      expect(stale).to.contain('The evidence is under test').and.not.contain('vote(2)');
+    });
+
+    it('keeps the general advice if no message can be read', async () => {
+      const recording = new Recording();
+      const update = recording.call(0, 'update()', 'True');
+      converse(recording.timeline.traffic, ['\x01\x02', '\x03']);
+      const [lost] = await outputsOf({
+        'nothing-lost': recording.excerpt(update, recording.call(2, 'map()', '{}')),
+      });
+      expect(lost).to.contain('- Another rule.');
+    });
+
+    it('has the lines that a server printed in that time, and no others', async () => {
+      const recording = new Recording();
+      const { output, checkStarts } = recording.timeline;
+      const file = join(folderWith({ 'server0.log': 'before\n' }), 'server0.log');
+      output.watch([new ServerLog(file)]);
+      output.stop();
+      output.sample();
+      checkStarts.push((now += 10));
+      const update = recording.call(0, 'update()', 'True');
+      appendFileSync(file, 'voted for 2\n');
+      output.sample();
+      appendFileSync(file, 'after\n');
+      const [lost = ''] = await outputsOf({ 'nothing-lost': recording.excerpt(update) });
+      expect(lost.match(/server 0 wrote: .*/g)).to.deep.equal(['server 0 wrote: voted for 2']);
+    });
+
+    it("begins with an exception between the servers, but not with a crashed server's refusal", async () => {
+      const recording = new Recording();
+      const failAt = (callee: number, text: string): void =>
+        converse(
+          recording.timeline.traffic,
+          [post(serializeMethodCall('vote', [1])), ok(serializeFault(1, text))],
+          { caller: 0, callee },
+        );
+      recording.hook('crash', 2);
+      const first = recording.call(0, 'first()', '1');
+      failAt(2, 'crashed');
+      failAt(1, 'KeyError');
+      const [output] = await outputsOf({
+        'third-elects': recording.excerpt(first, recording.call(0, 'last()', '2')),
+      });
+      expect(output)
+        .to.match(
+          /^FAIL: Server 0 called vote\(1\) at server 1, which gave a fault: KeyError\. It is wrong\./,
+        )
+        .and.contain('server 0 to server 1: vote(1) -> a fault: KeyError');
+    });
+
+    it('shows a cut however long ago, and a late message however usual, and offers no script for them', async () => {
+      const recording = new Recording();
+      const { timeline } = recording;
+      timeline.recordNetworkChange(2, 'cut all links of server 2');
+      now += 60_000;
+      const turns = [post(serializeMethodCall('append', [1])), ok(serializeMethodResponse(true))];
+      for (const isLate of [false, false, true, false])
+        converse(timeline.traffic, turns, { caller: 0, callee: 1, isLate });
+      const excerpt = recording.excerpt(recording.call(2, 'map()', '{}'));
+      expect(excerpt.lines()[0]).to.contain('earlier in the network: cut all links of server 2');
+      const [output] = await outputsOf({ 'nothing-lost': excerpt });
+      expect(output)
+        .to.contain('0.000 s  cut all links of server 2')
+        .and.contain('append(1) -> True (the grader delivered this request late)')
+        .and.contain('which a script cannot bring about')
+        .and.not.contain('Python');
     });
   });
 });

@@ -491,6 +491,12 @@ class ExceptionAfterWrite(Raft):
         return answer
 
 
+@variant("exception-in-vote")
+class ExceptionInVote(Raft):
+    def is_up_to_date(self, last_index, last_term):
+        return last_term >= self.last_term
+
+
 @variant("hangs")
 class Hangs(Raft):
     def methods(self):

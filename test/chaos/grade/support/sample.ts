@@ -35,7 +35,6 @@ export function sampleGrade(
     start: 'python3 server.py {config} {id}',
     startedAt: '2026-05-04T10:00:00.000Z',
     assignment: surfstore.name,
-    preamble: surfstore.preamble,
     seed: 7,
     seeds: [{ seed: 7, points: 15 }],
   });
