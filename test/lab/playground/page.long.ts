@@ -280,6 +280,7 @@ describe('the Raft page', function () {
         await page.keyboard.press('Escape');
         await page.locator('.why').waitFor({ state: 'detached' });
 
+        await button(page, 'Skip it').click();
         await page.locator('[data-server="1"]').click();
         await page.locator('.menu summary').click();
         const menu = await boxOf('.menu');
