@@ -46,7 +46,7 @@ import { WallClock } from './wallClock.js';
 export interface Replica {
   /** Every command passes through `gate`, and the requests of peers through `receiver`. */
   readonly node: Omit<RaftNode<CommandResult>, 'propose' | 'receive'>;
-  readonly gate: Pick<LevelGate, 'propose'>;
+  readonly gate: Pick<LevelGate, 'propose' | 'raiseIfDue'>;
   readonly levels: Pick<Levels, 'fencedPeers' | 'requireUnfenced'>;
   readonly wallClock: Pick<WallClock, 'now'>;
   readonly linkTimes: Pick<LinkTimes, 'isDistant'>;
