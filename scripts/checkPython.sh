@@ -21,7 +21,7 @@ if [ "$(cat "$tools/pinned" 2>/dev/null)" != "${pinned[*]}" ]; then
   echo "${pinned[*]}" >"$tools/pinned"
 fi
 
-sources=(python test/clients lab/applications/sharedCounter.py lab/bench/lockCrowd.py lab/robustness/workloads)
+sources=(python test/clients lab/applications/sharedCounter.py lab/bench lab/robustness/workloads)
 "$tools/bin/ruff" check --no-cache --config python/pyproject.toml "${sources[@]}"
 "$tools/bin/ruff" format --no-cache --config python/pyproject.toml --check "${sources[@]}"
 "$tools/bin/mypy" --config-file python/pyproject.toml --cache-dir "$work/mypy" python/surfstore test/clients/typed_program.py

@@ -7,6 +7,7 @@ import { runAndCleanUp } from '../cluster/interrupts.js';
 import { disksOption, linksOption } from '../cluster/unequalServers.js';
 import { comparePeers, type ComparisonSettings } from './comparison.js';
 import { measureFootprint } from './footprint.js';
+import { compareLibraries } from './libraries/main.js';
 import { LoadProcess } from './loadProcess.js';
 import { measureOwnCases, type OwnCaseSettings } from './ownCases.js';
 import { measureRestartPauses } from './restartPauses.js';
@@ -15,6 +16,8 @@ import { wholeNumber, wholeNumbers } from '../kit/flagValues.js';
 interface Flags extends Omit<OwnCaseSettings & ComparisonSettings, 'clients'> {
   readonly clients?: readonly number[];
   readonly peers?: boolean;
+  readonly libraries?: boolean;
+  readonly cold?: boolean;
   readonly restarts?: number;
   readonly footprint?: number;
 }
@@ -28,13 +31,14 @@ function clientsOf({ clients, peers, openLoop }: Flags): readonly number[] {
 
 async function run(flags: Flags): Promise<string> {
   const settings = { ...flags, clients: clientsOf(flags) };
+  if (flags.libraries === true) return compareLibraries(flags);
   if (flags.restarts !== undefined) return measureRestartPauses(settings, flags.restarts);
   if (flags.footprint !== undefined) return measureFootprint(settings, flags.footprint);
   const load = LoadProcess.start();
   return flags.peers === true ? comparePeers(settings, load) : measureOwnCases(settings, load);
 }
 
-const OTHER_MODES = ['peers', 'restarts', 'footprint'];
+const OTHER_MODES = ['peers', 'libraries', 'restarts', 'footprint'];
 
 const program = new Command('bench')
   .description('measures clusters of this build on this machine')
@@ -115,6 +119,13 @@ const program = new Command('bench')
         'roundTripMs',
       ]),
   )
+  .addOption(
+    new Option(
+      '--libraries',
+      'instead: each feature through the libraries and the command, beside clients of etcd; --cases takes the beginnings of names',
+    ).conflicts(['peers', 'restarts', 'footprint', 'values', 'limited', 'revisions', 'openLoop', 'clients']),
+  )
+  .option('--cold', 'with --libraries: the first calls of a new cluster')
   .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
   .option('--svg <file>', 'with --peers: a picture of the throughput of writes');
 program.parse();

@@ -19,6 +19,7 @@ const DEBIAN = {
   nginx: 'test -x /usr/sbin/nginx',
   patroni: 'command -v patroni',
   postgresql: 'ls /usr/lib/postgresql/*/bin/postgres',
+  'python3-aiohttp': '/usr/bin/python3 -c "import aiohttp"',
   'python3-etcd': '/usr/bin/python3 -c "import etcd"',
   'python3-etcd3': '/usr/bin/python3 -c "import etcd3"',
   'python3-etcd3gw': '/usr/bin/python3 -c "import etcd3gw"',

@@ -73,7 +73,12 @@ const command = new Command('etcd')
   .option('--seconds <n>', 'duration of "monkey", and of each case of "speed"', wholeNumber)
   .option('--calls <n>', 'number of calls of "compare" and "cancellations"', wholeNumber)
   .option('--values', '"speed" with 4 KB and 100 KB, of random bytes and of JSON text')
-  .option('--cases <list>', '"speed" with only these cases, each as CALL:CLIENTS:BYTES, such as put:16:850')
+  .option(
+    '--cases <list>',
+    '"speed" with only these cases, each as CALL:CLIENTS:BYTES[:cold], such as put:16:850',
+  )
+  .option('--cold', '"speed" with the first calls of a new cluster, for each kind of call')
+  .option('--keys <n>', 'other keys in the store during "speed"', wholeNumber)
   .option('--plain', '"speed" without TLS and logins')
   .option('--leader', '"speed" with clients that know only the leader')
   .option('--round-trip-ms <ms>', '"speed" with a relay between the servers', wholeNumber)
