@@ -36,10 +36,10 @@ export async function playNetworkPart(
   const limitMs = counts || only !== undefined ? Infinity : UNCOUNTED_MS * run.allowance;
   const endsAt = Math.min(latestEnd, performance.now() + limitMs);
   const failed = blocker ?? PREREQUISITES.find((id) => run.card.statusOf(id) === 'fail');
-  const wanted = networkScenarios.filter(({ assertionId }) => run.isWanted([assertionId]));
+  const wanted = networkScenarios.filter(({ assertionId }) => !run.card.hasResult(assertionId));
   for (const scenario of wanted) {
     const ids = [scenario.assertionId];
-    if (failed !== undefined) run.notReached(ids, `This is not tested until ${failed} passes.`, failed);
+    if (failed !== undefined) run.notReached(ids, untestedText(failed), failed);
     else if (endsAt - performance.now() < SCENARIO_MS) run.notMeasured(ids, unmeasuredText(OUT_OF_TIME));
     else
       await run.withHarness(prepare(run, scenario), (harness) =>
@@ -80,8 +80,13 @@ function stepOf(scenario: NetworkScenario, run: GradingRun, endsAt: number): Ste
         return reason;
       });
       const outcome: Violation | string | undefined = await withinTime(played, endsAt - performance.now());
-      const [, proof] = servers.findProofs()[0] ?? [];
-      if (proof !== undefined) results.record(id, withWholeScenario(proof));
+      const allowsStaleReads = run.options.consistency === 'eventual';
+      const [rule, proof] =
+        servers.findProofs().find(([broken]) => !allowsStaleReads || broken !== 'linearizable') ?? [];
+      // Servers that break this rule without any network fault may do so here for the same reason.
+      if (rule !== undefined && run.card.statusOf(rule) === 'fail')
+        results.ruleOut([id], untestedText(rule), rule);
+      else if (proof !== undefined) results.record(id, withWholeScenario(proof));
       else if (outcome === undefined) results.pass(id, 'No answer was wrong.');
       else if (typeof outcome === 'string') results.notMeasured(id, unmeasuredText(outcome));
       else results.fail(id, outcome.summary, provedIf(false, outcome.reply));
@@ -99,6 +104,10 @@ function withWholeScenario(proof: Finding): Finding {
     period: { from: timeline.checkStarts.at(-1) ?? timeline.origin, to },
   });
   return { status: 'fail', summary: proof.summary, details: excerpt.lines(), excerpt, provedBy: 'calls' };
+}
+
+function untestedText(failedId: string): string {
+  return `This is not tested until ${failedId} passes.`;
 }
 
 function unmeasuredText(reason: string): string {

@@ -35,7 +35,7 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
     await run.perform(starts, harness);
     if (run.isStoppedBy('starts')) return;
     if (run.options.consistency === 'eventual')
-      run.notMeasured(['linearizable'], 'Not asked for: --consistency eventual.');
+      run.notMeasured(['linearizable', 'cut-off-read'], 'Not asked for: --consistency eventual.');
     for (const step of [idle(run.options.limits), ...served]) await run.perform(step, harness);
   });
   if (run.isStoppedBy('starts')) return;
