@@ -12,7 +12,7 @@ import {
   wasGraded,
   type GradeResult,
 } from '../result.js';
-import type { Status } from '../score.js';
+import type { ScoredPart, Status } from '../score.js';
 import { titleOf, type CourseResult } from './students.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '', fail: '✗', notReached: '·', notMeasured: '–' };
@@ -21,8 +21,7 @@ const signs: Readonly<Record<Status, string>> = { pass: '', fail: '✗', notReac
  * All submissions of a course on one page: rows are folders, columns the assertions that failed for some submission.
  */
 export function overviewPage(results: readonly CourseResult[]): string {
-  // All are graded by the same rubric.
-  const parts = results[0]?.parts ?? [];
+  const parts = partsIn(results);
   const columns = assertionsIn(results)
     .map((assertion) => ({
       assertion,
@@ -44,6 +43,7 @@ ${figures(results.filter(wasGraded).filter(hasScore))}${warning(results)}
 ${results.map((result) =>
   row(
     result,
+    parts,
     columns.map(({ assertion }) => assertion),
     hasSteering,
   ),
@@ -108,8 +108,13 @@ function nameOf(result: CourseResult): Markup {
     : markup`${title}${folder}`;
 }
 
-function row(result: GradeResult, columns: readonly Assertion[], hasSteering: boolean): Markup {
-  const { points, pointsMax, parts } = result;
+function row(
+  result: GradeResult,
+  parts: readonly ScoredPart[],
+  columns: readonly Assertion[],
+  hasSteering: boolean,
+): Markup {
+  const { points, pointsMax } = result;
   const report = reportOf(result);
   const doubt = doubtOf(result);
   const sign =
@@ -119,7 +124,7 @@ function row(result: GradeResult, columns: readonly Assertion[], hasSteering: bo
   const isScored = hasScore(result);
   const share = pointsMax === 0 || !isScored ? 0 : points / pointsMax;
   const score = isScored ? pointsText(points) : 'no score';
-  return markup`<tr><th scope="row">${nameOf(result)}</th><td class="number">${sign}<span class="bar" style="--share: ${Math.round(100 * share)}%">${wasGraded(result) ? score : 'not graded'}</span></td>${parts.map((part) => markup`<td class="number part">${isScored ? pointsText(part.points) : signs.notMeasured}</td>`)}${hasSteering ? markup`<td class="number part">${steeredText(result)}</td>` : undefined}${columns.map((assertion) => cell(result, assertion, report))}</tr>
+  return markup`<tr><th scope="row">${nameOf(result)}</th><td class="number">${sign}<span class="bar" style="--share: ${Math.round(100 * share)}%">${wasGraded(result) ? score : 'not graded'}</span></td>${parts.map((part) => markup`<td class="number part">${isScored ? pointsText(pointsOf(result, part)) : signs.notMeasured}</td>`)}${hasSteering ? markup`<td class="number part">${steeredText(result)}</td>` : undefined}${columns.map((assertion) => cell(result, assertion, report))}</tr>
 `;
 }
 
@@ -156,6 +161,16 @@ export function statusOf({ rows }: GradeResult, { id }: Assertion): Status {
 export function assertionsIn(results: readonly GradeResult[]): readonly Assertion[] {
   const rows = results.flatMap((result) => result.rows);
   return [...new Map(rows.map(({ assertion }) => [assertion.id, assertion])).values()];
+}
+
+/** They may also have different parts. */
+export function partsIn(results: readonly GradeResult[]): readonly ScoredPart[] {
+  return [...new Map(results.flatMap(({ parts }) => parts).map((part) => [part.id, part])).values()];
+}
+
+/** A part that a result lacks has counted nothing in it. */
+export function pointsOf({ parts }: GradeResult, { id }: ScoredPart): number {
+  return parts.find((part) => part.id === id)?.points ?? 0;
 }
 
 const overviewStyles = `

@@ -1,5 +1,5 @@
 import { doubtOf, hasScore, pointsText, statusWords, triedText } from '../result.js';
-import { assertionsIn, statusOf } from './overview.js';
+import { assertionsIn, partsIn, pointsOf, statusOf } from './overview.js';
 import type { CourseResult } from './students.js';
 
 const MONTH =
@@ -29,7 +29,7 @@ export function spreadsheetCsv(results: readonly CourseResult[]): string {
 /** One column per assertion, and one line per submission, or per student if they are known, as a grade book needs it. */
 function csvOf(results: readonly CourseResult[], guard: (text: string) => string): string {
   const assertions = assertionsIn(results);
-  const parts = results[0]?.parts ?? [];
+  const parts = partsIn(results);
   const hasStudents = results.some(({ students }) => students !== undefined);
   const head = [
     'submission',
@@ -44,7 +44,7 @@ function csvOf(results: readonly CourseResult[], guard: (text: string) => string
     const isScored = hasScore(result);
     const doubts = [doubtOf(result), isScored ? undefined : triedText(result)];
     const cells = [
-      ...[points, pointsMax, ...result.parts.map((part) => part.points)].map((each) =>
+      ...[points, pointsMax, ...parts.map((part) => pointsOf(result, part))].map((each) =>
         isScored ? pointsText(each) : '',
       ),
       String(Math.round(result.durationMs / 1_000)),

@@ -320,6 +320,15 @@ describe('grade: outputs', () => {
       for (const line of lines) expect(line.split(',')).to.have.length(8 + assertions.length);
     });
 
+    it('keeps its columns in line if the result of an earlier release lacks a part', () => {
+      const current = sampleGrade('current');
+      const earlier = { ...current, name: 'earlier', parts: current.parts.slice(0, 2) };
+      const [head, first, second] = spreadsheetCsv([earlier, current]).split('\n');
+      expect(head).to.contain(',election,replication,network,seconds,');
+      expect(first).to.equal(second?.replace('current', 'earlier'));
+      expect(overviewPage([earlier, current]).match(/<td class="number part">0</g)).to.have.length(2);
+    });
+
     it('keeps spreadsheets from reading a name as a number, a date or a formula', () => {
       const cellOf = (name: string): string | undefined =>
         /\n([^]*?),15,15,/.exec(spreadsheetCsv([sampleGrade(name)]))?.[1];
