@@ -158,7 +158,7 @@ export function costOf(row: Row, result: GradeResult): number {
 export function costText(row: Row, result: GradeResult): string | undefined {
   const cost = costOf(row, result);
   if (row.status !== 'fail' || cost === row.pointsMax) return undefined;
-  const prevented = preventedBy(row, result);
+  const prevented = preventedBy(row, result).filter(({ pointsMax }) => pointsMax > 0);
   const untested = pointsText(prevented.reduce((sum, { pointsMax }) => sum + pointsMax, 0));
   const capped = result.parts.flatMap(({ id, title }) => {
     const points = capCostOf(row, id, result);

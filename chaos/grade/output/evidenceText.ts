@@ -30,7 +30,8 @@ function rowLine(row: DiagramRow): string {
 
 function arrowText({ type, caller, callee, text, answer }: Arrow): string {
   const client = caller === GRADER ? GRADER : `client ${caller}`;
-  const call = `${typeof caller === 'number' ? `server ${caller}` : client} to server ${callee}: ${shortened(text, CALL_CHARS_MAX)}`;
-  if (answer === undefined) return call;
-  return `${type === 'answer' ? 'the answer to ' : ''}${call} -> ${shortened(answer, CALL_CHARS_MAX)}`;
+  const sender = typeof caller === 'number' ? `server ${caller}` : client;
+  const ends = type === 'answer' ? `server ${callee} answers ${sender}` : `${sender} to server ${callee}`;
+  const outcome = answer === undefined ? '' : ` -> ${shortened(answer, CALL_CHARS_MAX)}`;
+  return `${ends}: ${shortened(text, CALL_CHARS_MAX)}${outcome}`;
 }

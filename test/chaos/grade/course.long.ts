@@ -28,13 +28,14 @@ async function gradeCourse(home: string, ...more: readonly string[]) {
   const program = new Program(command, { env: { HOME: home }, cwd: temporaryFolder() });
   const status = await program.closed;
   const read = (path: string): string => readFileSync(join(home, 'out', path), 'utf8');
-  const rows = read('overview.csv')
-    .trimEnd()
-    .split('\n')
-    .slice(1)
-    .map((line) => line.split(','));
+  const [head = '', ...lines] = read('overview.csv').trimEnd().split('\n');
+  const column = head.split(',').indexOf('starts');
+  // A run with --only has no points, so a grade is the result of that assertion, and any other doubt.
   const grades = Object.fromEntries(
-    rows.map((cells) => [cells[0] ?? '', `${cells[1] ?? ''} ${cells.at(-1) ?? ''}`.trim()]),
+    lines.map((line) => {
+      const cells = line.replace(/,"1 of \d+ assertions checked: .*"$/, ',').split(',');
+      return [cells[0] ?? '', `${cells[column] ?? ''} ${cells.at(-1) ?? ''}`.trim()];
+    }),
   );
   return { status, stdout: program.stdout, stderr: program.stderr, grades, read };
 }
@@ -54,16 +55,15 @@ describe('grade: a course with untidy submissions', function () {
     symlinkSync('no/such', join(home, 'subs', 'lost'));
     const first = await gradeCourse(home);
     expect(first.status, first.stderr).to.equal(1);
-    const full = String((JSON.parse(first.read('odd/grade.json')) as GradeResult).pointsMax);
-    const lost = '0 Not graded: its folder cannot be read: no such file or directory.';
-    expect(first.grades, first.stdout).to.deep.equal({ lost, odd: full, other: '0', zip: full });
+    const lost = 'not reached Not graded: its folder cannot be read: no such file or directory.';
+    expect(first.grades, first.stdout).to.deep.equal({ lost, odd: 'pass', other: 'FAIL', zip: 'pass' });
     expect(first.stdout).to.match(/1 submission never started[^]*│ other +│ \.\/run\.sh {port} +│/);
     expect(first.stdout).to.match(/\n1 of 4 rows cannot be trusted: lost\. .*\n$/);
 
     writeFileSync(join(home, 'starts.csv'), '\uFEFFname;start\r\nother;python3 main.py {port}\r\n');
     chmodSync(join(home, 'subs', 'odd', 'server.py'), 0o755);
     const second = await gradeCourse(home, '--start-lines', '~/starts.csv');
-    expect(second.grades, second.stderr).to.deep.equal({ lost, odd: full, other: full, zip: full });
+    expect(second.grades, second.stderr).to.deep.equal({ lost, odd: 'pass', other: 'pass', zip: 'pass' });
     expect(second.stdout.match(/\w+(?= .*\(graded before\))/g))
       .to.include.members(['odd', 'zip'])
       .and.not.include('other');
@@ -79,7 +79,7 @@ describe('grade: a course with untidy submissions', function () {
     expect(stdout)
       .to.match(/late .*\? The budget of 12 s was used up\.\nsecond try +late /)
       .and.not.contain('trusted');
-    expect(grades).to.deep.equal({ late: '0' });
+    expect(grades).to.deep.equal({ late: 'FAIL' });
     expect(read('late/report.html')).to.contain('wrote: second').and.not.contain('budget of');
     expect(readdirSync(join(home, 'out'))).to.have.members([
       'course.json',
@@ -121,7 +121,7 @@ describe('grade: a course with untidy submissions', function () {
   it('regrades a submission that never started, and one that did start only after it has changed', async () => {
     const home = folderWith({ 'subs/one/server.py': server, 'shared.sh': 'exec pyhton3 server.py "$1"\n' });
     const flags = ['--no-confine', '--start', `sh '${home}/shared.sh' {port}`];
-    expect((await gradeCourse(home, ...flags)).grades).to.deep.equal({ one: '0' });
+    expect((await gradeCourse(home, ...flags)).grades).to.deep.equal({ one: 'FAIL' });
     writeFileSync(join(home, 'shared.sh'), script);
     const { status, stdout } = await gradeCourse(home, ...flags);
     expect(status, stdout).to.equal(0);

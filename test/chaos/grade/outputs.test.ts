@@ -178,6 +178,7 @@ describe('grade: outputs', () => {
     const result = sampleGrade('a', {
       'update-waits': { status: 'fail' },
       'others-served': { status: 'notReached', mayFollowFrom: 'update-waits' },
+      'late-votes': { status: 'notReached', mayFollowFrom: 'update-waits' },
       'nothing-lost': { status: 'fail' },
     });
     for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
