@@ -118,7 +118,8 @@ describe('the waits of the client of connect()', function () {
             let requests = 0;
             gate.judge = (path) => {
               // A lock revokes its lease in the background, whatever has become of the call.
-              if (name.startsWith('lock') && path === '/leases/revoke') return 'pass';
+              const isCleanUp = name === 'lock' || (name === 'lock.release' && requests > 0);
+              if (isCleanUp && path === '/leases/revoke') return 'pass';
               return (requests += 1) >= place ? verdict : 'pass';
             };
             const call = new OpenCall(start({ signal: controller.signal }));

@@ -69,6 +69,37 @@ describe('a lock beside the locks of other programs', function () {
     expect(Number(await next.firstLine())).to.be.above(token);
   });
 
+  it('takes and releases a free lock with three writes', async () => {
+    const revision = async () => (await client.getRecords({ keys: ['any'] })).revision;
+    const writes: number[] = [];
+    // The leader's own entries, which date the history, fall into at most a few of these.
+    for (let round = 0; round < 10; round += 1) {
+      const before = await revision();
+      expect(await (await client.lock('free', { ttlMs })).release()).to.equal(true);
+      writes.push((await revision()) - before);
+    }
+    expect(Math.min(...writes)).to.equal(3);
+  });
+
+  it("gives the name back to a contender that has queued between the lock's listing and its write", async () => {
+    const { id: lease } = await client.grantLease(ttlMs);
+    const overtaken = new (class extends MetadataClient {
+      override async transact(...args: Parameters<MetadataClient['transact']>) {
+        await client
+          .transact([{ key: `raced/${BigInt(lease).toString(16)}`, ifRevision: 0, value: '', lease }])
+          .catch(() => undefined);
+        return super.transact(...args);
+      }
+    })(cluster.addresses);
+    let waitsFor: string | undefined;
+    const pending = overtaken.lock('raced', { ttlMs, onWait: (holder) => (waitsFor = holder.lease) });
+    await until('the lock waits', () => waitsFor === lease);
+    expect((await client.getRecords({ keys: ['raced'] })).keys[0]).to.include({ removed: true });
+    await client.revokeLease(lease);
+    expect(await (await pending).release()).to.equal(true);
+    overtaken.close();
+  });
+
   describe('etcdctl lock', () => {
     before(function () {
       if (spawnSync('etcdctl', ['version']).status !== 0) this.skip();

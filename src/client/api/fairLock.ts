@@ -1,7 +1,8 @@
 // A fair lock queues by etcd's protocol: each contender writes the key NAME/LEASE, and the oldest key wins. The winner
-// then also takes the key NAME, whose revision is the fencing token. Both keys share one lease.
-import { listRecords } from '../../protocol/pagedReads.js';
-import type { KeyRecord, KeyStep } from '../../protocol/records.js';
+// then also takes the key NAME, whose revision is the fencing token. Both keys share one lease. A contender that finds
+// the queue empty writes both at once, and gives NAME back if another contender turns out to have queued first.
+import { type Listing, listRecords } from '../../protocol/pagedReads.js';
+import type { KeyRecord, KeyStep, RecordOf } from '../../protocol/records.js';
 import { performance, setTimeout } from '../../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound, stillHeld } from '../cluster/errors.js';
@@ -137,11 +138,21 @@ class Contender {
     const { value = null } = this.options;
     const key = queueKeyOf(name, lease);
     // An empty value marks etcd's own contenders.
-    const step = { key, ifRevision: 0, value: value === '' ? null : value, lease };
-    const queued = await keys.transact([step], this.limits);
+    const queueStep = { key, ifRevision: 0, value: value === '' ? null : value, lease };
+    const nameStep = { key: name, ifRevision: 0, value, lease };
+    const seen = await this.listQueue();
+    const both =
+      seen.records.size === 0 ? await keys.transact([queueStep, nameStep], this.limits) : undefined;
+    const queued = both?.applied === true ? both : await keys.transact([queueStep], this.limits);
     if (!queued.applied) return undefined;
     this.fence = [{ key, ifRevision: queued.revision }];
     turn.setQueued(true);
+    if (queued === both) {
+      // Only a write between the listing and the transaction can have queued first.
+      const isNext = queued.revision === seen.revision + 1;
+      if (isNext || (await this.keysBefore(queued.revision)).length === 0) return queued.revision;
+      await keys.transact([{ key: name, ifRevision: queued.revision, delete: true }], this.limits);
+    }
     for (;;) {
       const ahead = await this.keysBefore(queued.revision);
       const first = ahead[0];
@@ -152,7 +163,7 @@ class Contender {
       await this.untilFree(predecessor.name, ({ revision }) => revision === predecessor.revision);
     }
     for (;;) {
-      const outcome = await keys.transact([...this.fence, { ...step, key: name, value }], this.limits);
+      const outcome = await keys.transact([...this.fence, nameStep], this.limits);
       if (outcome.applied) return outcome.revision;
       if (outcome.failed === 0) return undefined;
       await this.untilFree(name, (holder) => {
@@ -162,11 +173,16 @@ class Contender {
     }
   }
 
-  /** The keys of the queue that were created before a revision, oldest first. */
-  private async keysBefore(revision: number): Promise<KeyRecord[]> {
+  private listQueue(): Promise<Listing<RecordOf<'keys'>>> {
     const { keys, name, limits } = this;
     const query = { of: 'keys', prefix: `${name}/`, at: undefined } as const;
-    const { records } = await listRecords({ getChanges: (page) => keys.getChanges(page, limits) }, query);
+    return listRecords({ getChanges: (page) => keys.getChanges(page, limits) }, query);
+  }
+
+  /** The keys of the queue that were created before a revision, oldest first. */
+  private async keysBefore(revision: number): Promise<KeyRecord[]> {
+    const { name } = this;
+    const { records } = await this.listQueue();
     const createdOf = (key: KeyRecord): number => key.created ?? key.revision;
     // Waiting for a lock with a longer name would block a program that holds that lock and takes this one.
     const isOfOtherLock = ({ name: key, lease }: KeyRecord): boolean => {
@@ -177,7 +193,7 @@ class Contender {
       .filter((key) => 'value' in key)
       .filter((key) => createdOf(key) < revision && !isOfOtherLock(key));
     const foreign = ahead.find(
-      (key) => key.lease === undefined || !/^[\da-f-]+$/i.test(key.name.slice(query.prefix.length)),
+      (key) => key.lease === undefined || !/^[\da-f-]+$/i.test(key.name.slice(name.length + 1)),
     );
     if (foreign === undefined) return ahead.sort((a, b) => createdOf(a) - createdOf(b));
     throw new ClientError(
@@ -197,7 +213,7 @@ class Contender {
   }
 
   private hold(revision: number): FairLock {
-    const { keys, name, keepAlive, options } = this;
+    const { client, lease, name, keepAlive, options } = this;
     const { signal } = keepAlive;
     const fence = (this.fence = [{ key: name, ifRevision: revision }, ...this.fence]);
     options.onRenewal?.(keepAlive.leftMs);
@@ -205,11 +221,13 @@ class Contender {
     const release: Lock['release'] = async (given = {}) => {
       const limits = requireOptions(given);
       keepAlive.end('was released');
-      const deletions = fence.map((step): KeyStep => ({ ...step, delete: true }));
       try {
-        return (await keys.transact(deletions, limits)).applied;
-      } finally {
+        // A key that was replaced has left the lease, and stays.
+        return (await client.revokeLease(lease, limits)) >= fence.length;
+      } catch (error) {
+        if (isLeaseNotFound(error)) return false;
         await waitBriefly(this.revoke());
+        throw error;
       }
     };
     return disposable({ revision, fence, signal, release }, async () => signal.aborted || release());

@@ -72,10 +72,10 @@ export interface Lock {
    */
   readonly signal: AbortSignal;
   /**
-   * Stops the renewals, and deletes the key if it still has this revision. If the call fails or is aborted, the client
+   * Stops the renewals, and deletes the key unless it was replaced. If the call fails or is aborted, the client
    * keeps trying in the background for 30 s, or for 3 s once it is closed.
    *
-   * @returns false if the key had already expired or changed
+   * @returns false if the key had already expired, or was deleted or replaced
    */
   release(options?: OperationOptions): Promise<boolean>;
 }

@@ -65,9 +65,10 @@ export class LeaseService {
   /** Removes the lease and its keys, and returns the number of those keys. */
   async revoke(id: string, context: RequestContext): Promise<number> {
     requireAnyPrefix(context, 'write', 'keys');
-    const { state } = this.replica;
-    await this.log.linearizableRead(context);
-    requireLease(context, 'write', state.keys.leasedTo(id));
+    if (!permits(context.principal, 'write', 'keys', '')) {
+      await this.log.linearizableRead(context);
+      requireLease(context, 'write', this.replica.state.keys.leasedTo(id));
+    }
     // The lease may be gone because an earlier attempt has revoked it; only the log knows.
     const result = await this.log.propose({ type: 'revokeLease', id }, context);
     if (result === 'missing') throw leaseNotFound(id);
