@@ -86,6 +86,8 @@ export interface RaftConfig {
    * @default 1
    */
   readonly appendWindow?: (peer: NodeId) => number;
+  /** Whether clients wait for changes at a follower, whose appends and commit notices are then never delayed. */
+  readonly isWatched?: (peer: NodeId) => boolean;
   /**
    * The longest tail of the log, in entries and in bytes, that is kept for followers which lag slightly behind a
    * snapshot.

@@ -404,7 +404,9 @@ export class Leader {
       if (!isAwaited && !progress.mayNotKnow(commitIndex)) continue;
       // A distant follower answers its clients a round trip earlier if it has the entries, so it is never spare.
       const mayWait =
-        (window === 1 || !isAwaited) && pacing.mayWait(peer, progress, isAwaited, this.acknowledged);
+        (window === 1 || !isAwaited) &&
+        config.isWatched?.(peer) !== true &&
+        pacing.mayWait(peer, progress, isAwaited, this.acknowledged);
       if (mayWait) this.isAppendDeferred = true;
       else this.sendAppend(peer, progress);
     }

@@ -57,6 +57,14 @@ describe('a follower without which the leader has a majority', () => {
       ]);
   });
 
+  it('gets each entry and its commit at once if clients watch at it', () => {
+    const leader = underLoad(3, 0, { isWatched: (peer) => peer === 2 });
+    const appends = sentOf(leader.proposeForCommit(), 'appendEntries', 2);
+    expect(appends.map(({ entries }) => entries.length)).to.deep.equal([1]);
+    const notices = sentOf(leader.receive(accept(appends[0])), 'appendEntries', 2);
+    expect(notices.map(({ leaderCommit }) => leaderCommit)).to.deep.equal([leader.status.lastIndex]);
+  });
+
   it('does not wait while it lacks more than an append can carry', () => {
     const leader = underLoad(3, 0, { appendEntriesMax: 2 });
     for (let count = 0; count < 7; count += 1) leader.replicate(leader.proposeForCommit());

@@ -190,6 +190,8 @@ export interface PeerReport {
   /** The sender's time of day, if the cluster keeps a history: see `WallClock`. */
   readonly timeMs?: number | undefined;
   readonly memory?: MemoryReport | undefined;
+  /** See `WatchedServers`. */
+  readonly isWatched?: true | undefined;
 }
 
 /** What the leader must know about a server's heap: see `MemoryLimit`. */
@@ -206,13 +208,14 @@ export interface MemoryReport {
 function report(fields: Fields): Pick<Address, 'report'> {
   if (fields['report'] === undefined) return {};
   const membersOf = (value: unknown): Fields => Object(value) as Fields;
-  const { checksum, elections, slowWriteMs, timeMs, memory } = membersOf(fields['report']);
+  const { checksum, elections, slowWriteMs, timeMs, memory, isWatched } = membersOf(fields['report']);
   const { dataBytesMax, measuredBytesMax, full } = membersOf(memory);
   const { index, crc } = membersOf(checksum);
   return {
     report: {
       ...(isCount(slowWriteMs) && { slowWriteMs }),
       ...(isCount(timeMs) && { timeMs }),
+      ...(isWatched === true && { isWatched }),
       ...(isCount(dataBytesMax) &&
         isCount(measuredBytesMax) && {
           memory: {

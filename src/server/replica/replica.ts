@@ -32,6 +32,7 @@ import { ChecksumComparison } from './checksumComparison.js';
 import { LevelGate } from '../upgrade/levelGate.js';
 import { Levels } from '../upgrade/levels.js';
 import { raisingOnDemand } from '../upgrade/waitingLeader.js';
+
 import { programVersion, type ServerSetup } from '../setup.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { LEVEL } from '../../protocol/levels.js';
@@ -41,6 +42,7 @@ import type { DiskWatch } from '../storage/diskSpace.js';
 import type { StatusSource } from './statusSource.js';
 import type { StateAndStorage } from './storedState.js';
 import { WallClock } from './wallClock.js';
+import { WatchedServers } from './watchedServers.js';
 
 /** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
@@ -50,6 +52,7 @@ export interface Replica {
   readonly levels: Pick<Levels, 'fencedPeers' | 'requireUnfenced'>;
   readonly wallClock: Pick<WallClock, 'now'>;
   readonly linkTimes: Pick<LinkTimes, 'isDistant'>;
+  readonly watched: Pick<WatchedServers, 'countOwn'>;
   /** Forwards calls to the current leader. */
   readonly router: LeaderRouter<CommandResult>;
   readonly state: ServiceState;
@@ -141,11 +144,16 @@ export function buildReplica(
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
   );
-  const raft = { ...raftConfig(setup, stored, peerPause), appendWindow: linkTimes.windowOf };
+  const watched = new WatchedServers();
+  const raft = {
+    ...raftConfig(setup, stored, peerPause),
+    appendWindow: linkTimes.windowOf,
+    isWatched: watched.has,
+  };
   const levels = levelsOf(setup, raft, state);
   const checksums = new ChecksumComparison(state.results, log);
   const wallClock = new WallClock();
-  const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock, memory);
+  const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock, memory, watched);
   const node = new RaftNode<CommandResult>({
     raft: { ...raft, level: levels.highest, openingCommands: levels.openingCommands },
     storage: stored.storage,
@@ -208,6 +216,7 @@ export function buildReplica(
       diskLimit,
       wallClock,
       linkTimes,
+      watched,
     },
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
@@ -229,20 +238,30 @@ function peerReportsOf(
   slowDisks: SlowDisks,
   wallClock: WallClock,
   memory: MemoryLimit,
+  watched: WatchedServers,
 ): PeerReports {
   return new PeerReports({
     buildReport: () => {
       const { slowWriteMs } = slowDisks;
       const timeMs = files.history.isKept || keys.history.isKept ? Date.now() : undefined;
       const checksum = results.sums.at(-1);
-      return { checksum, elections: elections.recent(), slowWriteMs, timeMs, memory: memory.report };
+      const isWatched = watched.isOwnWatched || undefined;
+      return {
+        checksum,
+        elections: elections.recent(),
+        slowWriteMs,
+        timeMs,
+        memory: memory.report,
+        isWatched,
+      };
     },
-    urgent: () => memory.report.full,
+    urgent: () => memory.report.full ?? watched.isOwnWatched,
     heard: (peer, report) => {
       if (report.checksum !== undefined) checksums.compare(peer, report.checksum);
       elections.merge(report.elections);
       slowDisks.heard(peer, report.slowWriteMs);
       memory.heard(peer, report.memory);
+      watched.heard(peer, report.isWatched === true);
       if (report.timeMs !== undefined) wallClock.heard(peer, report.timeMs);
     },
   });

@@ -82,6 +82,10 @@ export class WatchHub {
     private readonly memory?: Share,
   ) {}
 
+  get size(): number {
+    return this.all.size;
+  }
+
   /** Never calls the sink before it has returned. @throws ServiceError if there are too many watchers */
   add(range: KeyRange, from: number, sink: WatchSink): RangeWatcher {
     if (this.all.size >= WATCHERS_MAX)

@@ -82,6 +82,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
   const leaseTimer = new LeaseTimer(state, node, log.proposeOwn, systemClock);
   replica.onChange(() => leaseTimer.reconsider());
   const watches = new WatchService(replica, log, budgets.watchers);
+  replica.watched.countOwn = () => watches.hub.size + waiters.size;
   const collecting = {
     node,
     state,

@@ -63,7 +63,7 @@ export class WatchService {
     });
   }
 
-  get hub(): Pick<WatchHub, 'remove' | 'resume' | 'progressOf'> {
+  get hub(): Pick<WatchHub, 'size' | 'remove' | 'resume' | 'progressOf'> {
     return this.watchers;
   }
 

@@ -59,6 +59,7 @@ export class WatchStream implements Inlet<WatchRequest> {
   private readonly timer = setInterval(() => this.notifyProgress(), PROGRESS_MS).unref();
   private nextId = 0;
   private owesProgress = false;
+  private isCheckQueued = false;
   private hasLastRequest = false;
   private isClosed = false;
 
@@ -194,8 +195,15 @@ export class WatchStream implements Inlet<WatchRequest> {
     if (this.hasLastRequest && this.watchers.size === 0) this.outlet.end();
   }
 
+  /** The check visits every watcher, so the deliveries of one turn share it. */
   private answerProgress(): void {
-    if (!this.owesProgress) return;
+    if (!this.owesProgress || this.isCheckQueued) return;
+    this.isCheckQueued = true;
+    queueMicrotask(() => this.checkProgress());
+  }
+
+  private checkProgress(): void {
+    this.isCheckQueued = false;
     const { watches, header } = this.parts;
     for (const { watcher } of this.watchers.values())
       if (watches.hub.progressOf(watcher) === undefined) return;
