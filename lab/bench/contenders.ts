@@ -9,7 +9,7 @@ export interface ContenderOptions {
   readonly rounds?: number;
   /** Without TLS and logins. */
   readonly plain?: boolean;
-  readonly roundTripMs?: number;
+  readonly roundTripMs?: number | undefined;
   /** The `main.js` of the other build. */
   readonly against?: string;
   readonly cpuProfile?: string;

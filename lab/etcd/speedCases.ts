@@ -14,7 +14,7 @@ export interface CaseOptions {
   readonly cases?: string;
   readonly values?: boolean;
   readonly cold?: boolean;
-  readonly roundTripMs?: number;
+  readonly roundTripMs?: number | undefined;
 }
 
 /** The kinds of `go/load/calls.go`. */
