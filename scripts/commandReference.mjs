@@ -101,7 +101,7 @@ function indexOf(commands) {
   ]);
 }
 
-const program = createProgram();
+const program = await createProgram();
 const commands = program.createHelp().visibleCommands(program);
 const sorted = commands.toSorted((a, b) => (a.name() < b.name() ? -1 : 1));
 const parts = [

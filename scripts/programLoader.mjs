@@ -4,17 +4,20 @@
 // Compiling the program would take a quarter of a server's start, so the build keeps what V8 has compiled, and V8 takes
 // it from there. Where Node is not the one of the build, V8 refuses that and compiles the program as usual.
 
-import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { fileURLToPath } from 'node:url';
-import { setFlagsFromString } from 'node:v8';
-import { Script } from 'node:vm';
 
-const fileAt = (name) => fileURLToPath(new URL(name, import.meta.url));
+// An import of a built-in module would also load all its lazy parts.
+const require = createRequire(import.meta.url);
+const { readFileSync } = require('node:fs');
+const { fileURLToPath } = require('node:url');
+const { Script } = require('node:vm');
+
+const isKeyCommand = /^kv (?:get|set|put|append|list|delete)$/.test(process.argv.slice(2, 4).join(' '));
+const bundle = fileURLToPath(new URL(isKeyCommand ? 'keys.bundle' : 'program.bundle', import.meta.url));
 
 function compiledByTheBuild() {
   try {
-    return readFileSync(fileAt('program.bundle.cache'));
+    return readFileSync(`${bundle}.cache`);
   } catch {
     return undefined;
   }
@@ -23,16 +26,16 @@ function compiledByTheBuild() {
 // V8 also refuses code that was compiled under other flags, and most servers set the size of their heap. The heap keeps
 // that size; only worker threads would lose it, and a server has none.
 if (process.argv[2] === 'server' && process.env.SURFSTORE_TUNE_V8 !== '0')
-  setFlagsFromString('--max-old-space-size=0');
+  require('node:v8').setFlagsFromString('--max-old-space-size=0');
 
-const filename = fileAt('program.bundle.js');
+const filename = `${bundle}.js`;
 // The bundle is plain ASCII, which is read soonest, and kept in a byte per character, as Latin-1.
 const script = new Script(readFileSync(filename, 'latin1'), {
   filename,
   cachedData: compiledByTheBuild(),
 });
 const module = { exports: {} };
-script.runInThisContext()(createRequire(import.meta.url), module, import.meta.url);
+script.runInThisContext()(require, module, import.meta.url);
 
 export const { runProgram, runCommand, embedServer } = module.exports;
 

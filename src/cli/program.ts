@@ -1,57 +1,28 @@
 import { type Command, CommanderError } from 'commander';
 import { ClientError, isNothingListening } from '../client/cluster/errors.js';
 import { redirectWarnings } from '../client/cluster/warnings.js';
-import { ListenError } from '../server/listener/listener.js';
+import { programVersion } from '../config/version.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
 import { printError } from '../process/journal.js';
-import { HeapTooSmallError } from '../server/admission/loadCheck.js';
-import { NewerVersionError } from '../server/stateMachine/statePart.js';
-import { StorageError } from '../server/storage/storage.js';
-import { messageOf } from '../util/errors.js';
+import { ExplainedError, messageOf } from '../util/errors.js';
 import { redactUrls } from '../wire/net/credentials.js';
-import { programVersion } from '../server/setup.js';
 import { watchOutput } from '../process/stdio.js';
-import { backupCommand } from './operate/backupCommand.js';
-import { blocksCommand } from './operate/blocksCommand.js';
-import { setupCommand } from './operate/setupCommand.js';
-import { tokenCommand } from './operate/tokenCommand.js';
-import { certsCommand } from './operate/certsCommand.js';
-import { faultCommands, fileCommands } from './data/clientCommands.js';
-import { clusterCommand } from './run/clusterCommand.js';
+import type * as ServerCommand from './run/serverCommand.js';
 import { CommandError, EXIT, warn } from './shared/command.js';
-import { contentCommands } from './data/contentCommands.js';
-import { demoCommand } from './run/demoCommand.js';
-import { diffCommand } from './exchange/diffCommand.js';
 import { endExport } from './exchange/exportOutput.js';
-import { forgetCommand } from './undo/forgetCommand.js';
-import { healthCommand } from './operate/healthCommand.js';
+import { declareCommands } from './commands.js';
 import { arrangeHelp } from './help.js';
-import { historyCommand } from './undo/historyCommand.js';
-import { initCommand } from './operate/initCommand.js';
-import { kvCommands } from './data/kvCommands.js';
-import { leaseCommand } from './data/leaseCommand.js';
-import { lockCommand } from './data/lockCommand.js';
-import { logCommand } from './undo/logCommand.js';
-import { memberCommand } from './operate/memberCommand.js';
-import { recoverCommand } from './operate/recoverCommand.js';
-import { revertCommands } from './undo/revertCommands.js';
-import { runProgramCommand } from './programs/runCommand.js';
-import { watchCommand } from './programs/watchCommand.js';
-import { revisionCommands } from './data/revisionCommands.js';
-import { serverCommand } from './run/serverCommand.js';
-import { statusCommand } from './operate/statusCommand.js';
 import { SurfStoreCommand } from './surfstoreCommand.js';
-import { syncCommand } from './data/syncCommand.js';
-import { chaosCommand, gradeCommand, learnCommand, simCommand } from './run/toolCommands.js';
-import { transferCommand } from './operate/transferCommand.js';
 import { rememberCluster, startAdvice, withCluster } from './shared/advice.js';
 import { rememberTimeout } from './shared/defaultTimeout.js';
 import { clustersRead } from './shared/clusterArgument.js';
 
-export { embedServer } from './run/serverCommand.js';
+export const embedServer: typeof ServerCommand.embedServer = async (...args) =>
+  (await import('./run/serverCommand.js')).embedServer(...args);
 
-export function createProgram(): Command {
+/** @param words those of the command line; without them, the program has all commands */
+export async function createProgram(words: readonly string[] = []): Promise<Command> {
   const program = new SurfStoreCommand('surfstore')
     .description('A fault-tolerant SurfStore metadata service')
     .version(programVersion)
@@ -67,39 +38,7 @@ export function createProgram(): Command {
     .hook('preAction', (_program, command) => rememberCluster(command))
     .hook('preAction', (_program, command) => rememberTimeout(command))
     .exitOverride();
-  serverCommand(program);
-  clusterCommand(program);
-  demoCommand(program);
-  initCommand(program);
-  statusCommand(program);
-  healthCommand(program);
-  transferCommand(program);
-  memberCommand(program);
-  fileCommands(program);
-  contentCommands(program);
-  forgetCommand(program);
-  kvCommands(program);
-  watchCommand(program);
-  runProgramCommand(program);
-  revisionCommands(program);
-  lockCommand(program);
-  leaseCommand(program);
-  logCommand(program, 'files');
-  revertCommands(program);
-  diffCommand(program);
-  historyCommand(program);
-  blocksCommand(program);
-  faultCommands(program);
-  syncCommand(program);
-  chaosCommand(program);
-  gradeCommand(program);
-  learnCommand(program);
-  simCommand(program);
-  backupCommand(program);
-  recoverCommand(program);
-  setupCommand(program);
-  tokenCommand(program);
-  certsCommand(program);
+  await declareCommands(program, words);
   arrangeHelp(program);
   return expandHomePaths(program);
 }
@@ -122,9 +61,7 @@ function report(error: unknown): number {
     return error.code === 'noLeader' || error.code === 'deadline' ? EXIT.noLeader : EXIT.failure;
   if (error instanceof CommandError) return error.exitCode;
   if (error instanceof ConfigError) return EXIT.usage;
-  if ([ListenError, NewerVersionError, HeapTooSmallError].some((kind) => error instanceof kind))
-    return EXIT.failure;
-  if (error instanceof StorageError) return error.kind === 'unusable' ? EXIT.usage : EXIT.failure;
+  if (error instanceof ExplainedError) return error.isUsage ? EXIT.usage : EXIT.failure;
   if (error instanceof Error && error.stack !== undefined) printError(redactUrls(error.stack));
   return EXIT.failure;
 }
@@ -141,7 +78,7 @@ export async function runCommand(): Promise<void> {
   // An empty value counts as unset.
   if (process.env['SURFSTORE_LOG_LEVEL'] === '') delete process.env['SURFSTORE_LOG_LEVEL'];
   try {
-    await createProgram().parseAsync();
+    await (await createProgram(process.argv.slice(2))).parseAsync();
   } catch (error) {
     endExport(!(error instanceof CommanderError) || error.exitCode !== 0);
     process.exitCode = report(error);

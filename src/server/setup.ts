@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module';
 import type { Logger } from 'pino';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
 import type { ServerOptions } from '../config/options.js';
@@ -21,8 +20,3 @@ export interface ServerSetup {
   readonly log: Logger;
   readonly listener: NodeListener;
 }
-
-const { version } = createRequire(import.meta.url)('surfstore/package.json') as { version: string };
-
-/** The version of this program. */
-export const programVersion = version;

@@ -1,3 +1,9 @@
+/** An error whose message says all that an operator needs, so a command prints no stack trace for it. */
+export class ExplainedError extends Error {
+  /** Whether the cause is a mistake in the arguments. */
+  readonly isUsage: boolean = false;
+}
+
 /** The message of anything that was thrown. */
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);

@@ -100,8 +100,6 @@ describe('the source tree', () => {
     expect(importing.map(({ file }) => file)).to.have.members([
       'src/cli/operate/backupCommand.ts',
       'src/cli/operate/recoverCommand.ts',
-      // It knows the exit codes of the server's errors.
-      'src/cli/program.ts',
     ]);
   });
 

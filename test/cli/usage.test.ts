@@ -16,10 +16,13 @@ const wordsOf = (line: string) =>
   [...line.matchAll(/'[^']*'|\S+/g)].map(([word]) => word.replaceAll("'", ''));
 
 /** The arguments that the command of this line would run with, or its error message. */
-function parsed(line: string, cluster = ''): { args?: string[]; flags?: object; error?: string } {
+async function parsed(
+  line: string,
+  cluster = '',
+): Promise<{ args?: string[]; flags?: object; error?: string }> {
+  const program = await createProgram(wordsOf(line));
   const before = process.env.SURFSTORE_CLUSTER;
   process.env.SURFSTORE_CLUSTER = cluster;
-  const program = createProgram();
   let result = {};
   for (const command of commandsOf(program)) {
     command.configureOutput({ outputError: () => undefined });
@@ -46,8 +49,21 @@ function helpOf(command: Command): string {
 }
 
 describe('command line: help', () => {
-  const program = createProgram();
-  const commands = commandsOf(program);
+  let program: Command;
+  let commands: Command[];
+  before(async () => {
+    program = await createProgram();
+    commands = commandsOf(program);
+  });
+
+  it('is the same for a command that is loaded alone, without the server', async () => {
+    for (const command of commands.filter((each) => each.commands.length === 0)) {
+      const alone = commandsOf(await createProgram(pathOf(command).split(' ')));
+      const paths = alone.map(pathOf);
+      expect(helpOf(alone[paths.indexOf(pathOf(command))])).to.equal(helpOf(command));
+      expect(paths.includes('server'), pathOf(command)).to.equal(pathOf(command) === 'server');
+    }
+  });
 
   it('fits into 100 columns', () => {
     const lines = commands.flatMap((command) => helpOf(command).split('\n'));
@@ -61,7 +77,7 @@ describe('command line: help', () => {
       expect(help).to.match(new RegExp(`^  ${command.name()} +${command.summary()}$`, 'm'));
   });
 
-  it('has an example for every command, which that command accepts', () => {
+  it('has an example for every command, which that command accepts', async () => {
     // The other commands pass --help on to a program of their own.
     const documented = commands.filter(({ registeredArguments: [first] }) => first?.name() !== 'args');
     for (const command of documented) {
@@ -69,13 +85,13 @@ describe('command line: help', () => {
       expect(examples, pathOf(command)).not.to.be.empty;
       for (const example of examples)
         expect(
-          parsed(example, / (?:myconfig|cluster)\.txt/.test(example) ? '' : DEFAULT),
+          await parsed(example, / (?:myconfig|cluster)\.txt/.test(example) ? '' : DEFAULT),
           example,
         ).to.have.property('args');
     }
   });
 
-  it('takes --json wherever it takes -o json', () => {
+  it('takes --json wherever it takes -o json', async () => {
     const formatted = commands.filter(({ options }) => options.some(({ long }) => long === '--output'));
     expect(formatted).to.have.length.above(5);
     for (const command of formatted) {
@@ -83,7 +99,7 @@ describe('command line: help', () => {
         .filter(({ required }) => required)
         .map(() => FILE)
         .join(' ');
-      expect(parsed(`${pathOf(command)} ${args} --json`).flags, pathOf(command)).to.include({
+      expect((await parsed(`${pathOf(command)} ${args} --json`)).flags, pathOf(command)).to.include({
         output: 'json',
       });
     }
@@ -111,32 +127,32 @@ describe('command line: the default cluster', () => {
     ['sync folder 4096', [DEFAULT, 'folder', '4096']],
     ['transfer 2', [DEFAULT, '2']],
   ] as const)
-    it(line.replace(FILE, 'FILE').replace(import.meta.filename, 'OTHER_FILE'), () => {
-      expect(parsed(line, DEFAULT).args).to.deep.equal(args);
+    it(line.replace(FILE, 'FILE').replace(import.meta.filename, 'OTHER_FILE'), async () => {
+      expect((await parsed(line, DEFAULT)).args).to.deep.equal(args);
     });
 
-  it('is not guessed when the first argument may be a server or a key', () => {
+  it('is not guessed when the first argument may be a server or a key', async () => {
     for (const line of ['kv put user:42 alice', 'kv list https://example.org', 'watch db:9001'])
-      expect(parsed(line, DEFAULT).error, line).to.include('may be a server or a name');
+      expect((await parsed(line, DEFAULT)).error, line).to.include('may be a server or a name');
   });
 
-  it('is not used beside a cluster file whose labels have no numbers', () => {
+  it('is not used beside a cluster file whose labels have no numbers', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-usage-'));
     try {
       const file = join(folder, 'cluster.txt');
       writeFileSync(file, 'M: 1\nmetadata: localhost:9001\n');
-      expect(parsed(`kv put '${file}' pets cat`, DEFAULT).args).to.deep.equal([file, 'pets', 'cat']);
+      expect((await parsed(`kv put '${file}' pets cat`, DEFAULT)).args).to.deep.equal([file, 'pets', 'cat']);
     } finally {
       rmSync(folder, { recursive: true });
     }
   });
 
-  it('is not used by commands that need a cluster file', () => {
-    expect(parsed('server 0', DEFAULT).error).to.include("missing required argument 'id'");
+  it('is not used by commands that need a cluster file', async () => {
+    expect((await parsed('server 0', DEFAULT)).error).to.include("missing required argument 'id'");
   });
 
-  it('changes nothing while the variable is not set', () => {
-    expect(parsed('kv put user:42 alice').args).to.deep.equal(['user:42', 'alice']);
+  it('changes nothing while the variable is not set', async () => {
+    expect((await parsed('kv put user:42 alice')).args).to.deep.equal(['user:42', 'alice']);
   });
 });
 
@@ -153,5 +169,5 @@ describe('command line: mistakes', () => {
     ['--json status', 'put flags after the name of the command'],
     ['version', 'use --version'],
   ] as const)
-    it(line, () => expect(parsed(line).error).to.include(message));
+    it(line, async () => expect((await parsed(line)).error).to.include(message));
 });

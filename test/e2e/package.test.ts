@@ -196,12 +196,17 @@ describe('the package', () => {
     if (readFileSync(join(root, 'dist', '.node-version'), 'utf8') !== process.version) this.skip();
     const folder = join(root, 'dist', 'src', 'cli');
     // In a process of its own: V8 refuses the cache where an earlier test has set one of its flags.
-    const program = `
-      const cachedData = fs.readFileSync('program.bundle.cache');
-      const source = fs.readFileSync('program.bundle.js', 'latin1');
-      String(new vm.Script(source, { cachedData }).cachedDataRejected)`;
-    const rejected = execFileSync(process.execPath, ['--print', program], { cwd: folder, encoding: 'utf8' });
-    expect(rejected).to.equal('false\n');
+    for (const name of ['program', 'keys']) {
+      const program = `
+        const cachedData = fs.readFileSync('${name}.bundle.cache');
+        const source = fs.readFileSync('${name}.bundle.js', 'latin1');
+        String(new vm.Script(source, { cachedData }).cachedDataRejected)`;
+      const rejected = execFileSync(process.execPath, ['--print', program], {
+        cwd: folder,
+        encoding: 'utf8',
+      });
+      expect(rejected, name).to.equal('false\n');
+    }
   });
 
   describe('as a library, on a cluster with TLS and tokens whose first server has crashed', () => {

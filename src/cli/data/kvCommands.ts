@@ -28,13 +28,10 @@ import {
   UsageError,
 } from '../shared/command.js';
 import { givenItem, givenPlainValue, givenValue, intact, type ValueFlags } from '../shared/givenValues.js';
-import { exportCommand } from '../exchange/exportCommand.js';
-import { importCommand } from '../exchange/importCommand.js';
 import { noSuchKey } from '../shared/hints.js';
 import { parseLeaseId, withLeaseHint, type GivenLease } from './leaseCommand.js';
-import { logCommand } from '../undo/logCommand.js';
 import { atOption, missingAt } from '../shared/moment.js';
-import { withMetadataClient } from './revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 
 interface Flags extends ValueFlags, ClientFlags {
   readonly revision?: boolean;
@@ -58,9 +55,6 @@ export function kvCommands(program: Command): void {
   writeCommands(kv);
   listCommand(kv);
   deleteCommand(kv);
-  logCommand(kv, 'keys');
-  exportCommand(kv);
-  importCommand(kv);
 }
 
 function getCommand(kv: Command): void {

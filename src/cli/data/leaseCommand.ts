@@ -17,7 +17,7 @@ import {
   writeCommand,
   type ClientFlags,
 } from '../shared/command.js';
-import { withMetadataClient } from './revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { table } from '../shared/table.js';
 
 interface Flags {

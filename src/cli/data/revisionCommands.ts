@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { Client } from '../../client/api/connect.js';
 import {
-  MetadataClient,
   type JsonValue,
   type Step,
   type TransactionOptions,
@@ -17,6 +16,7 @@ import {
   type ClientFlags,
   UsageError,
 } from '../shared/command.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { newFileName } from './contentCommands.js';
 import { givenJsonOrLines } from '../shared/givenValues.js';
 
@@ -46,14 +46,6 @@ export function revisionCommands(program: Command): void {
     .action((config: string, from: string, to: string, flags: ClientFlags) =>
       withClientOf(Client, config, flags, ({ client }) => rename(client, from, to)),
     );
-}
-
-export function withMetadataClient(
-  config: string,
-  flags: ClientFlags,
-  action: (client: MetadataClient) => Promise<void>,
-): Promise<void> {
-  return withClientOf(MetadataClient, config, flags, ({ client }) => action(client));
 }
 
 /** The body of `POST /transactions`. */

@@ -5,7 +5,7 @@ import { shown } from '../../config/savedText.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing } from '../../protocol/pagedReads.js';
 import { type KeyRecord, liveRecord } from '../../protocol/records.js';
-import { withMetadataClient } from '../data/revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
 import {
   clientCommand,

@@ -5,6 +5,7 @@ import { checkAnyKey, checkValue } from '../../protocol/keyInput.js';
 import { CLUSTER_KEY, type KeyRecord } from '../../protocol/records.js';
 import { valueOfBytes } from '../../protocol/valueInput.js';
 import { expires } from '../../revert/plan.js';
+import { FAILURE_LINE } from './exportOutput.js';
 
 /** The first line of an export says what the export covers. */
 export interface ExportHeader {
@@ -18,8 +19,6 @@ export interface ExportHeader {
 
 /** The last line of an export. */
 export const END_LINE = { end: 'surfstore kv export' } as const;
-/** The last line of an export that has failed. */
-export const FAILURE_LINE = { error: 'surfstore kv export has failed' } as const;
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 

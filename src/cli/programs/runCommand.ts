@@ -7,7 +7,7 @@ import { expires } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { listedBriefly } from '../../util/format.js';
 import { ChildCommand, exitBy } from '../data/child/childCommand.js';
-import { withMetadataClient } from '../data/revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { ENDS_IN_WORD } from '../exchange/keyFileFlags.js';
 import {
   clientCommand,

@@ -3,7 +3,7 @@ import type { MetadataClient } from '../../client/index.js';
 import { onStopSignal } from '../../process/signals.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { ChildCommand, exitBy } from '../data/child/childCommand.js';
-import { withMetadataClient } from '../data/revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { clientCommand, CommandError, printJsonLines, UsageError, warn } from '../shared/command.js';
 import { acceptProgram } from '../surfstoreCommand.js';
 import { KeyCopy, settleOption } from './keyCopy.js';

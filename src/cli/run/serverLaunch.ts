@@ -17,7 +17,7 @@ import { createLogger, type LogSink } from '../../process/logger.js';
 import { blockedPortWarning } from '../../server/dashboard/blockedPorts.js';
 import { NodeLog } from '../../server/health/nodeLog.js';
 import { requireProtection } from '../../server/listener/protection.js';
-import { programVersion } from '../../server/setup.js';
+import { programVersion } from '../../config/version.js';
 import { type RunningServer, startServer } from '../../server/start.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { withCluster } from '../shared/advice.js';

@@ -11,7 +11,7 @@ import { parseAge, refuseBareMinutes } from '../shared/duration.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import { addOutputFlags, clientCommand, print, warn, UsageError } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
-import { withMetadataClient } from '../data/revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { listHeapWarnings, viewCluster } from '../operate/statusCommand.js';
 import { table } from '../shared/table.js';
 

@@ -20,7 +20,7 @@ import {
   terminalText,
 } from '../shared/command.js';
 import { exactLocalTime, MOMENT_HELP, parseMoment } from '../shared/moment.js';
-import { withMetadataClient } from '../data/revisionCommands.js';
+import { withMetadataClient } from '../shared/metadataClient.js';
 import { addAuthorFlags, tableWithAuthors } from './authorFlags.js';
 import { backupSource, historySource, type LogSource } from './logSources.js';
 

@@ -1,3 +1,4 @@
+import { ExplainedError } from '../../util/errors.js';
 import type { Heap } from '../../process/heap.js';
 import { toMiB } from '../../protocol/memory.js';
 
@@ -9,7 +10,7 @@ const MARGIN_BYTES = 2 * 1024 * 1024;
 const NEARLY_FULL = 0.75;
 
 /** The stored state does not fit into the heap. The message is for the operator. */
-export class HeapTooSmallError extends Error {
+class HeapTooSmallError extends ExplainedError {
   override readonly name = 'HeapTooSmallError';
 }
 

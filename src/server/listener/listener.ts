@@ -1,3 +1,4 @@
+import { ExplainedError } from '../../util/errors.js';
 import { createServer, type Server, type Socket } from 'node:net';
 import { UNRESTRICTED } from '../../config/tokensFile.js';
 import { ignore } from '../../wire/net/connections.js';
@@ -50,7 +51,7 @@ const SWITCH_TIMEOUTS: SwitchTimeouts & TlsTimeouts = {
 };
 
 /** The server cannot listen on its port. The message is for the operator. */
-export class ListenError extends Error {
+export class ListenError extends ExplainedError {
   override readonly name = 'ListenError';
 }
 

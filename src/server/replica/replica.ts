@@ -32,8 +32,8 @@ import { ChecksumComparison } from './checksumComparison.js';
 import { LevelGate } from '../upgrade/levelGate.js';
 import { Levels } from '../upgrade/levels.js';
 import { raisingOnDemand } from '../upgrade/waitingLeader.js';
-
-import { programVersion, type ServerSetup } from '../setup.js';
+import { programVersion } from '../../config/version.js';
+import type { ServerSetup } from '../setup.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { LEVEL } from '../../protocol/levels.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';

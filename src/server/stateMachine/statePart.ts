@@ -1,7 +1,8 @@
+import { ExplainedError } from '../../util/errors.js';
 import type { FrozenView } from './copyOnWriteMap.js';
 
 /** Thrown for snapshot or log data that this state machine did not write. The message says what is wrong with it. */
-export class SnapshotError extends Error {
+export class SnapshotError extends ExplainedError {
   override readonly name = 'SnapshotError';
 }
 

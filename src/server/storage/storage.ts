@@ -1,6 +1,6 @@
 import type { StorageBatch } from '../../raft/output.js';
 import type { Entry, EntryId, Snapshot } from '../../raft/types.js';
-import { messageOf } from '../../util/errors.js';
+import { ExplainedError, messageOf } from '../../util/errors.js';
 import { type StoredState, nothingStored, type Storage } from '../../driver/storage.js';
 
 /** Whether two ids refer to the same entry. */
@@ -22,8 +22,9 @@ export type StorageErrorKind = 'unusable' | 'newer' | 'damaged' | 'io';
  * Thrown by `WriteAheadLog.open` and given to every callback of a storage that has failed. The message is meant for the
  * operator: what is wrong with which directory, and what to do.
  */
-export class StorageError extends Error {
+export class StorageError extends ExplainedError {
   readonly code = 'storage';
+  override readonly isUsage: boolean;
 
   constructor(
     readonly kind: StorageErrorKind,
@@ -32,6 +33,7 @@ export class StorageError extends Error {
   ) {
     super(message.replaceAll(/\p{Cc}+/gu, ' '), options);
     this.name = 'StorageError';
+    this.isUsage = kind === 'unusable';
   }
 }
 
