@@ -1,21 +1,28 @@
-"""Reads the asynchronous content of ``files.write`` on its event loop, for the thread of the call."""
+"""Reads the content of ``files.write`` for an event loop."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
+import io
 import os
-from collections.abc import AsyncIterable, Iterator
-from concurrent.futures import CancelledError, Future, InvalidStateError
-from typing import Any, Protocol
+from collections.abc import AsyncIterable, Callable
+from typing import Any, Protocol, TypeVar
 
 from ._blocks import BLOCK_BYTES
-from ._bridge import CLEAN_UP_SECONDS
-from ._cancel import Event, on_cancel
+from ._driver import Call, Event, run
 from ._errors import ClosedError, RefusedError
-from ._source import TRUNCATED, claim, encode, refuse_empty, release
+from ._loop import Job
+from ._source import TRUNCATED, Readable, Source, claim, encode, refuse_empty, refuse_short, release
+from ._workers import Workers
 
+T = TypeVar("T")
+
+#: How long a canceled task waits for the clean-up of its source, which continues afterwards.
+_CLEAN_UP_SECONDS = 0.5
+_IN_MEMORY = (str, bytes, bytearray, memoryview, list, tuple, io.BytesIO, io.StringIO)
 #: A source that never waits returns control to the loop after this many parts.
 _PARTS_PER_STEP = 1_000
 #: The ``read`` of an iterable may also take a page or a timeout. aiofiles passes on ``*args``.
@@ -26,6 +33,12 @@ class AsyncFile(Protocol):
     """A file object whose ``read`` is a coroutine function."""
 
     async def read(self, size: int, /) -> bytes | str: ...
+
+
+def source_of(content: object, size: int | None, closed: Event) -> Readable:
+    if is_asynchronous(content):
+        return AsyncSource(content, size, closed)
+    return Source(content, size) if type(content) in _IN_MEMORY else SourceInThread(content, size)
 
 
 def is_asynchronous(content: object) -> bool:
@@ -49,38 +62,69 @@ def _defines_content(kind: type) -> bool:
     return any(name in vars(kind) for name in ("read", "__aiter__", "__anext__"))
 
 
+class SourceInThread:
+    """Reads content that may block. It uses one thread, because a generator may be bound to its thread."""
+
+    def __init__(self, content: object, size: int | None) -> None:
+        self._stopped, self._stack = Event(), contextlib.AsyncExitStack()
+        self._source = Source(content, size, self._stopped)
+        self._thread, self._context = Workers("source", threads_max=1), contextvars.copy_context()
+
+    async def __aenter__(self) -> int:
+        self._thread.reserve(True)
+        try:
+            return await self._submit(lambda: self._stack.enter_async_context(self._source)).result()
+        except BaseException as error:
+            await self.__aexit__(type(error), error, None)
+            raise
+
+    async def read(self) -> bytes:
+        return await self._submit(self._source.read).result()
+
+    async def __aexit__(self, kind: type[BaseException] | None, *exception: Any) -> None:
+        self._stopped.set()
+        job = self._submit(lambda: self._stack.__aexit__(kind, *exception))
+        self._thread.reserve(False)
+        if kind is not GeneratorExit:
+            await job.ended.wait(_CLEAN_UP_SECONDS if kind is asyncio.CancelledError else None)
+
+    def _submit(self, work: Callable[[], Call[T]]) -> Job[T]:
+        return Job(self._thread, self._context, lambda: run(work()))
+
+
 class AsyncSource:
-    """If its ``async with`` block fails, the content is rewound, or else remembered as incomplete."""
+    """Reads an asynchronous file or iterable."""
 
     def __init__(self, content: Any, size: int | None, closed: Event) -> None:
         self._size = size
-        self._content, self._closed, self._loop = content, closed, asyncio.get_running_loop()
+        self._content, self._closed = content, closed
         self._is_file = _is_file(content)
-        #: The thread's requests for the next block. None ends the reader.
-        self._steps: asyncio.Queue[Future[bytes] | None] = asyncio.Queue()
-        self._stopped = Event()
-        self._is_claimed = self._is_touched = False
+        #: The requests for the next block. None ends the reader.
+        self._steps: asyncio.Queue[asyncio.Future[bytes] | None] = asyncio.Queue()
+        self._is_stopped = self._is_claimed = self._is_touched = False
         self._start: int | None = None
         self._has_ended = False
         self._length = 0
         self._iterator: Any = None
 
-    async def __aenter__(self) -> Iterator[bytes]:
+    async def __aenter__(self) -> int:
         # One task reads everything, because a generator may keep a context or a cancel scope between parts.
         self._reader = asyncio.create_task(self._serve_steps())
-        self._reader.add_done_callback(lambda _: self._stopped.set())
-        return self._parts()
+        self._closing = asyncio.create_task(self._closed.wait())
+        self._disk_bytes = self._size_on_disk()
+        return self._size or 0
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        self._stopped.set()
+        self._is_stopped = True
         if kind is GeneratorExit:
             return
+        self._closing.cancel()
         if self._start is None:
             self._reader.cancel()
         else:
             # A canceled read would continue in its thread, and move the position after the rewinding.
             self._steps.put_nowait(None)
-        await asyncio.wait([self._reader], timeout=CLEAN_UP_SECONDS)
+        await asyncio.wait([self._reader], timeout=_CLEAN_UP_SECONDS)
         if self._is_claimed and (kind is None or not self._is_touched or await self._rewind()):
             release(self._content)
 
@@ -93,35 +137,35 @@ class AsyncSource:
             return await self._position() == self._start
         return False
 
-    def _parts(self) -> Iterator[bytes]:
-        size = self._size_on_disk()
+    async def read(self) -> bytes:
         while not self._has_ended:
-            yield self._next_block()
-        if self._length < size - (self._start or 0) and self._size_on_disk() < size:
+            if block := await self._next_block():
+                return block
+        if self._length < self._disk_bytes - (self._start or 0) and self._size_on_disk() < self._disk_bytes:
             raise RefusedError(TRUNCATED)
         # The body of aiohttp counts all bytes that it has ever had.
         is_whole = self._start == 0 or getattr(self._content, "total_bytes", None) == 0
         if self._length == 0 and self._size is None and not is_whole:
             refuse_empty(self._start)
+        refuse_short(self._length, self._size)
+        return b""
 
-    def _next_block(self) -> bytes:
-        step: Future[bytes] = Future()
-        self._loop.call_soon_threadsafe(self._steps.put_nowait, step)
+    async def _next_block(self) -> bytes:
+        step: asyncio.Future[bytes] = asyncio.Future()
+        self._steps.put_nowait(step)
+        ends: list[asyncio.Future[Any]] = [step, self._reader, self._closing]
         try:
-            with (
-                on_cancel(step.cancel),
-                self._closed.calling(step.cancel),
-                self._stopped.calling(step.cancel),
-            ):
-                return step.result()
-        except CancelledError:
-            is_closed = self._closed.is_set()
-            raise (ClosedError("the client is closed") if is_closed else asyncio.CancelledError()) from None
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            step.cancel()
+        if step.cancelled() and self._closed.is_set():
+            raise ClosedError("the client is closed")
+        return step.result()
 
     async def _serve_steps(self) -> None:
         with contextlib.suppress(asyncio.CancelledError):
-            while (step := await self._steps.get()) and not self._stopped.is_set():
-                with contextlib.suppress(InvalidStateError):
+            while (step := await self._steps.get()) and not self._is_stopped:
+                with contextlib.suppress(asyncio.InvalidStateError):
                     try:
                         block = await self._read_block()
                     except Exception as error:
@@ -134,7 +178,7 @@ class AsyncSource:
                 await self._iterator.aclose()
 
     async def _read_block(self) -> bytes:
-        """Collects small parts, because each step between the thread and the loop is slow."""
+        """Collects small parts, because each step between two tasks is slow."""
         if not self._is_claimed:
             claim(self._content)
             self._is_claimed = True
@@ -152,7 +196,7 @@ class AsyncSource:
                 break
             block += encode(part)
             self._has_ended = self._is_file and not part
-            if self._has_ended or self._stopped.is_set() or len(block) >= BLOCK_BYTES:
+            if self._has_ended or self._is_stopped or len(block) >= BLOCK_BYTES:
                 break
         self._length += len(block)
         if self._is_file and self._has_ended and self._length == 0:

@@ -5,17 +5,17 @@ from __future__ import annotations
 import base64
 import hashlib
 import io
-import itertools
 import re
+import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from ._cancel import cancellation, run_until
 from ._connection import Connection
-from ._entries import items_of
+from ._driver import Call, driver, run
+from ._entries import FileEntry, items_of
 from ._errors import Error, RefusedError
-from ._runtime import start
 
 T = TypeVar("T")
 
@@ -36,23 +36,8 @@ def hash_of(block: bytes) -> str:
     return hashlib.sha256(block).hexdigest()
 
 
-def split(chunks: Iterable[bytes], size: float = 0) -> Iterator[bytes]:
-    """Cuts content of about this size into blocks. Empty content is one empty block."""
-    if not 0 <= size <= BLOCKS_MAX * BLOCK_BYTES_MAX:
-        raise ValueError(f"the size of a file must be from 0 to {BLOCKS_MAX * BLOCK_BYTES_MAX} bytes")
-    block_bytes, count, held = BLOCK_BYTES, 0, bytearray()
-    while size > BLOCKS_MAX * block_bytes:
-        block_bytes *= 2
-    for chunk in chunks:
-        held += chunk
-        if count * block_bytes + len(held) > BLOCKS_MAX * block_bytes:
-            raise RefusedError(f"a stream of more than {BLOCKS_MAX * block_bytes} bytes needs size=")
-        while len(held) >= block_bytes:
-            yield bytes(held[:block_bytes])
-            del held[:block_bytes]
-            count += 1
-    if held or count == 0:
-        yield bytes(held)
+def split(content: bytes, block_bytes: int = BLOCK_BYTES) -> list[bytes]:
+    return [content[at : at + block_bytes] for at in range(0, len(content), block_bytes)]
 
 
 def hashes_in(name: str, hashlist: Any) -> list[str]:
@@ -68,79 +53,117 @@ def hashes_in(name: str, hashlist: Any) -> list[str]:
     return hashes
 
 
-class Blocks:
+class Upload:
+    """Stores blocks before ``commit`` writes the entry, so a failed upload leaves the old version."""
+
     def __init__(self, connection: Connection, timeout: float | None) -> None:
         self._connection, self._timeout = connection, timeout
         self._uploads_at_once = _SLOWLY_AT_ONCE
+        self._hashes: list[str] = []
+        self._epoch: int | None = None
 
-    def write(self, blocks: Iterable[bytes], commit: Callable[[list[str], int | None], T]) -> T:
-        """Stores the blocks before ``commit`` writes the entry, so a failed upload leaves the old version."""
-        hashes: list[str] = []
-        epoch = None
+    async def store_stream(self, read: Callable[[], Call[bytes]], size: float) -> None:
+        """Cuts content of about this size into blocks. Empty content is one empty block."""
+        if not 0 <= size <= BLOCKS_MAX * BLOCK_BYTES_MAX:
+            raise ValueError(f"the size of a file must be from 0 to {BLOCKS_MAX * BLOCK_BYTES_MAX} bytes")
+        block_bytes, held = BLOCK_BYTES, bytearray()
+        while size > BLOCKS_MAX * block_bytes:
+            block_bytes *= 2
+        group_bytes = _AT_ONCE * block_bytes
+        while chunk := await read():
+            held += chunk
+            if len(self._hashes) * block_bytes + len(held) > BLOCKS_MAX * block_bytes:
+                raise RefusedError(f"a stream of more than {BLOCKS_MAX * block_bytes} bytes needs size=")
+            while len(held) >= group_bytes:
+                await self.store(split(bytes(held[:group_bytes]), block_bytes))
+                del held[:group_bytes]
+        if held or not self._hashes:
+            await self.store(split(bytes(held), block_bytes) or [b""])
+
+    async def store(self, blocks: Sequence[bytes]) -> None:
         for group in _groups(blocks, _AT_ONCE):
             keys = [hash_of(block) for block in group]
-            stored, seen = self._stored(keys)
-            epoch = seen if epoch is None else epoch
-            self._put_all([pair for pair in dict(zip(keys, group)).items() if pair[0] not in stored])
-            hashes += keys
+            stored, seen = await self._stored(keys)
+            self._epoch = seen if self._epoch is None else self._epoch
+            await self._put_all([pair for pair in dict(zip(keys, group)).items() if pair[0] not in stored])
+            self._hashes += keys
+
+    async def commit(self, write: Callable[[list[str], int | None], Call[T]]) -> T:
         while True:
             try:
-                return commit(hashes, epoch)
+                return await write(self._hashes, self._epoch)
             except Error as error:
                 if error.code != "epochMoved":
                     raise
-            stored, epoch = self._stored(hashes)
-            if not stored.issuperset(hashes):
+            stored, self._epoch = await self._stored(self._hashes)
+            if not stored.issuperset(self._hashes):
                 raise RefusedError("blocks gc removed blocks during the upload; write the file again")
 
-    def read(self, name: str, hashes: Sequence[str]) -> Iterator[bytes]:
-        """Yields the verified blocks."""
-
-        def get(key: str) -> bytes:
-            try:
-                block = self._request(f"GET /blocks/{key}", None)
-            except Error as error:
-                if error.code != "blockNotFound":
-                    raise
-                block = None
-            if block is None or hash_of(block) != key:
-                raise RefusedError(
-                    f"block {key} of {name!r} is missing or corrupt; run surfstore blocks verify"
-                )
-            return block
-
-        for group in _groups(hashes, _AT_ONCE):
-            yield from _in_parallel(get, group)
-
-    def _stored(self, hashes: Sequence[str]) -> tuple[set[str], int | None]:
+    async def _stored(self, hashes: Sequence[str]) -> tuple[set[str], int | None]:
         """Also returns the epoch of garbage collection, in which the answer holds."""
         parts = _groups(hashes, _HASHES_PER_QUESTION)
-        answers = [self._connection.call("/blocks/stored", {"hashes": part}, self._timeout) for part in parts]
+        answers = [
+            await self._connection.call("/blocks/stored", {"hashes": part}, self._timeout) for part in parts
+        ]
         return {key for answer in answers for key in answer["stored"]}, answers[0].get("epoch")
 
-    def _put_all(self, pairs: list[tuple[str, bytes]]) -> None:
+    async def _put_all(self, pairs: list[tuple[str, bytes]]) -> None:
         """Many uploads would fill the queue of a slow link, and make the server look silent."""
         while pairs:
             began, count = time.monotonic(), self._uploads_at_once
-            _in_parallel(self._put, pairs[:count])
+            await _in_parallel(self._put, pairs[:count])
             pairs = pairs[count:]
             is_quick = time.monotonic() - began < _QUICK_SECONDS
             self._uploads_at_once = _AT_ONCE if is_quick else _SLOWLY_AT_ONCE
 
-    def _put(self, pair: tuple[str, bytes]) -> None:
-        self._request(f"PUT /blocks/{pair[0]}", pair[1])
+    async def _put(self, pair: tuple[str, bytes]) -> None:
+        await _request(self._connection, f"PUT /blocks/{pair[0]}", pair[1], self._timeout)
 
-    def _request(self, request: str, body: bytes | None) -> bytes:
-        # A server may first wait for a peer that does not answer.
-        return self._connection.request(request, body, self._connection.deadline(self._timeout), patience=5)
+
+class Download:
+    """Reads verified content. After a failure every read fails, so that no content looks complete."""
+
+    def __init__(self, connection: Connection, entry: FileEntry, timeout: float | None) -> None:
+        self._connection, self._name, self._timeout = connection, entry.name, timeout
+        self._groups = deque(_groups(hashes_in(entry.name, entry.hashlist), _AT_ONCE))
+        self._rest = memoryview(b"")
+        self._has_failed = False
+        self.is_empty = not self._groups
+
+    async def read(self, size: int | None = -1) -> bytes:
+        """Returns fewer bytes only at the end. A negative size reads all that is left."""
+        if self._has_failed:
+            raise RefusedError("an earlier read has failed; open the file again")
+        parts, left = [], sys.maxsize if size is None or size < 0 else size
+        self._has_failed = True
+        while left and (self._rest or self._groups):
+            if not self._rest:
+                self._rest = memoryview(b"".join(await _in_parallel(self._get, self._groups.popleft())))
+            parts.append(self._rest[:left])
+            self._rest = self._rest[left:]
+            left -= len(parts[-1])
+        self._has_failed = False
+        return b"".join(parts)
+
+    async def _get(self, key: str) -> bytes:
+        try:
+            block = await _request(self._connection, f"GET /blocks/{key}", b"", self._timeout)
+        except Error as error:
+            if error.code != "blockNotFound":
+                raise
+            block = None
+        if block is None or hash_of(block) != key:
+            raise RefusedError(
+                f"block {key} of {self._name!r} is missing or corrupt; run surfstore blocks verify"
+            )
+        return block
 
 
 class BlockReader(io.RawIOBase):
-    """Reads blocks as a file. After a failure every read fails, so that no content looks complete."""
+    """A download as a blocking file."""
 
-    def __init__(self, blocks: Iterator[bytes]) -> None:
-        self._blocks, self._rest = blocks, memoryview(b"")
-        self._has_failed, self._position = False, 0
+    def __init__(self, download: Download) -> None:
+        self._download, self._position = download, 0
 
     def readable(self) -> bool:
         return True
@@ -149,38 +172,27 @@ class BlockReader(io.RawIOBase):
         return self._position
 
     def readinto(self, buffer: Any) -> int:
-        if self._has_failed:
-            raise RefusedError("an earlier read has failed; open the file again")
-        if not self._rest:
-            self._has_failed = True
-            self._rest = memoryview(next(filter(None, self._blocks), b""))
-            self._has_failed = False
-        count = min(len(buffer), len(self._rest))
-        buffer[:count], self._rest = self._rest[:count], self._rest[count:]
-        self._position += count
-        return count
+        data = run(self._download.read(len(buffer)))
+        buffer[: len(data)] = data
+        self._position += len(data)
+        return len(data)
 
 
-def _groups(items: Iterable[T], size: int) -> Iterator[list[T]]:
-    iterator = iter(items)
-    while group := list(itertools.islice(iterator, size)):
-        yield group
+def _request(connection: Connection, request: str, body: bytes, timeout: float | None) -> Call[bytes]:
+    # A server may first wait for a peer that does not answer.
+    return connection.request(request, body, connection.deadline(timeout), patience=5)
 
 
-def _in_parallel(action: Callable[[Any], T], items: Sequence[Any]) -> list[T]:
-    """Uses daemon threads, because a ThreadPoolExecutor would delay the exit after Ctrl-C."""
-    results: dict[int, T] = {}
-    errors: list[Exception] = []
-    canceled = cancellation.get()
+def _groups(items: Sequence[T], size: int) -> list[Sequence[T]]:
+    return [items[at : at + size] for at in range(0, len(items), size)]
 
-    def run(place: int) -> None:
-        try:
-            results[place] = run_until(canceled, action, items[place])
-        except Exception as error:
-            errors.append(error)
 
-    for join in [start("transfer", run, place) for place in range(len(items))]:
-        join(None)
-    if errors:
-        raise errors[0]
-    return [results[place] for place in range(len(items))]
+async def _in_parallel(action: Callable[[Any], Call[T]], items: Sequence[Any]) -> list[T]:
+    if len(items) == 1:
+        return [await action(items[0])]
+    results = []
+    for outcome in await driver.get().gather(action, items):
+        if isinstance(outcome, BaseException):
+            raise outcome
+        results.append(outcome)
+    return results

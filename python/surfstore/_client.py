@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable
 
 from ._addresses import Location, resolve
 from ._connection import Connection
+from ._driver import blocking, run
 from ._entries import Json
 from ._files import Files
 from ._keeper import Keepers
@@ -57,7 +58,8 @@ class Client:
         self.keys = Keys(connection)
         self.files = Files(connection)
 
-    def transact(
+    @blocking
+    async def transact(
         self,
         steps: Iterable[Json],
         *,
@@ -66,13 +68,13 @@ class Client:
         timeout: float | None = None,
     ) -> int:
         """Applies up to 1,000 steps under one revision, and returns it; or none, and raises ConflictError."""
-        return transact(self._connection, steps, lock, note, timeout)
+        return await transact(self._connection, steps, lock, note, timeout)
 
     def lease(
         self, ttl: float, *, on_lost: Callable[[], object] | None = None, timeout: float | None = None
     ) -> Lease:
         """Grants a lease of ``ttl`` seconds that renews itself. ``on_lost`` runs in a thread of its own."""
-        return Lease(self._keepers.current(), ttl, timeout, on_lost)
+        return run(Lease(self._keepers.current(), ttl, on_lost)._grant(timeout))
 
     def lock(
         self,
@@ -88,7 +90,7 @@ class Client:
         Without ``timeout``, the call waits for other holders and through outages; with 0, it tries once.
         If the lock is still held at the end, ConflictError is raised.
         """
-        return Wait(self._keepers.current(), name, ttl, value, timeout).acquire(on_lost)
+        return run(Wait(self._keepers.current(), name, ttl, value, timeout).acquire(on_lost))
 
     def close(self) -> None:
         """Ends all calls and watches, also in other threads. Locks and leases that are held then expire."""

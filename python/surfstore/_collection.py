@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from datetime import datetime
 from typing import ClassVar, Generic
 
 from ._connection import Connection
-from ._entries import Author, Change, E, Json, Moment, bytes_of_name, encode_moment, is_live
-from ._errors import ClosedError, DeadlineError
-from ._records import Fenced, conditional, follow, list_records, transact
-from ._watch import Wait, Watch
+from ._driver import Call, blocking, run
+from ._entries import Author, Change, E, Json, Moment, bytes_of_name, encode_moment, is_live, require_name
+from ._records import Fenced, conditional, list_records, transact
+from ._watch import Feed, Watch
 
 
 class Collection(Generic[E]):
@@ -22,18 +21,18 @@ class Collection(Generic[E]):
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
 
-    def entry(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> E | None:
+    @blocking
+    async def entry(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> E | None:
         """Returns the entry of a name, which includes its revision, or None if the name does not exist."""
-        query = {self._of: [require_name(name)], "at": encode_moment(at)}
-        [record] = self._connection.call("/records", query, timeout)[self._of]
-        return self._entry_of(record) if is_live(record) else None
+        return await self._read_entry(name, at, timeout)
 
-    def list(
+    @blocking
+    async def list(
         self, prefix: str = "", *, at: Moment | None = None, timeout: float | None = None
     ) -> Iterator[E]:
         """Returns the entries under a prefix in the order of their names, all as of one revision."""
         query = {"of": self._of, "prefix": require_name(prefix), "at": encode_moment(at)}
-        records = list_records(self._connection, query, timeout)
+        records, _ = await list_records(self._connection, query, timeout)
         records.sort(key=lambda record: bytes_of_name(record["name"]))
         return (self._entry_of(each) for each in records if is_live(each) and self._shows(each["name"]))
 
@@ -53,49 +52,16 @@ class Collection(Generic[E]):
         of the current entries, and of each later group of whole transactions. A wait of more than
         ``timeout`` for the next change raises DeadlineError, after which the watch can be continued.
         """
-        wait = Wait(timeout)
-        return Watch(self._changes(prefix, exact, every_change, progress, wait), wait)
-
-    def _changes(
-        self, prefix: str, exact: bool, every_change: bool, progress: bool, wait: Wait
-    ) -> Generator[Change[E] | DeadlineError, None, None]:
-        query = {"of": self._of, "name" if exact else "prefix": require_name(prefix)}
-        known: set[str] = set()
-        # The known names that a new listing has not confirmed yet.
-        unconfirmed: set[str] = set()
-        has_news = False
-        with contextlib.suppress(ClosedError):
-            for outcome in follow(self._connection, {**query, "every_change": every_change}, wait):
-                if isinstance(outcome, DeadlineError):
-                    yield outcome
-                    continue
-                page, is_reset = outcome
-                records, revision = page["records"], page["revision"]
-                unconfirmed = set(known) if is_reset else unconfirmed
-                unconfirmed.difference_update(record["name"] for record in records)
-                if not page["more"]:
-                    records += [{"name": name, "revision": revision, "removed": True} for name in unconfirmed]
-                    unconfirmed.clear()
-                has_news = has_news or is_reset or bool(records)
-                for change in (self._change_of(each) for each in records if self._shows(each["name"])):
-                    if change.type == "set" or change.name in known:
-                        (known.add if change.type == "set" else known.remove)(change.name)
-                        yield change
-                if progress and has_news and not page["more"]:
-                    has_news = False
-                    yield Change("progress", "", revision)
+        return Watch(self._feed(prefix, exact, every_change, progress, timeout))
 
     def versions(self, name: str, *, timeout: float | None = None) -> Iterator[Change[E]]:
         """Yields the versions of a name that the history has, newest first."""
-        query: Json = {"of": self._of, "name": require_name(name)}
-        while True:
-            page = self._connection.call("/versions", query, timeout)
-            yield from map(self._change_of, page["versions"])
-            if not page["more"]:
-                return
-            query["before"] = page["versions"][-1]["revision"]
+        read_page = self._version_pages(name, timeout)
+        while changes := run(read_page()):
+            yield from changes
 
-    def delete(
+    @blocking
+    async def delete(
         self,
         name: str,
         *,
@@ -106,7 +72,37 @@ class Collection(Generic[E]):
     ) -> None:
         """Deletes a name, if it exists."""
         step = conditional({self._of[:-1]: require_name(name), "delete": True}, if_revision)
-        transact(self._connection, [step], lock, note, timeout)
+        await transact(self._connection, [step], lock, note, timeout)
+
+    async def _read_entry(self, name: str, at: Moment | None, timeout: float | None) -> E | None:
+        query = {self._of: [require_name(name)], "at": encode_moment(at)}
+        [record] = (await self._connection.call("/records", query, timeout))[self._of]
+        return self._entry_of(record) if is_live(record) else None
+
+    def _feed(
+        self, prefix: str, exact: bool, every_change: bool, progress: bool, timeout: float | None
+    ) -> Feed[E]:
+        def convert(record: Json) -> Change[E] | None:
+            return self._change_of(record) if self._shows(record["name"]) else None
+
+        query = {"of": self._of, "name" if exact else "prefix": prefix, "every_change": every_change}
+        return Feed(self._connection, query, convert, progress, timeout)
+
+    def _version_pages(self, name: str, timeout: float | None) -> Callable[[], Call[Sequence[Change[E]]]]:
+        """Returns a function that reads the next page, which is empty after the last one."""
+        query: Json = {"of": self._of, "name": require_name(name)}
+
+        async def read_page() -> Sequence[Change[E]]:
+            if not query:
+                return []
+            page = await self._connection.call("/versions", query, timeout)
+            if page["more"]:
+                query["before"] = page["versions"][-1]["revision"]
+            else:
+                query.clear()
+            return [self._change_of(each) for each in page["versions"]]
+
+        return read_page
 
     def _entry_of(self, record: Json) -> E:
         raise NotImplementedError
@@ -126,9 +122,3 @@ class Collection(Generic[E]):
             record.get("note"),
             time and datetime.fromisoformat(time.replace("Z", "+00:00")),
         )
-
-
-def require_name(name: str) -> str:
-    if not isinstance(name, str):
-        raise TypeError(f"a name must be str, not {type(name).__name__}")
-    return name

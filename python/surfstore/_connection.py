@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import copy
-import http.client
 import itertools
 import json
 import logging
@@ -14,12 +13,12 @@ import random
 import re
 import ssl
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from typing import Any
 from urllib.parse import quote
 
 from ._addresses import Address, parse_address, without_placeholders
-from ._cancel import Event, cancellation
+from ._driver import Event, driver
 from ._entries import Json, parse_json
 from ._errors import (
     CompactedError,
@@ -32,7 +31,7 @@ from ._errors import (
 from ._exchange import Answer, Limits
 from ._probe import Probe
 from ._progress import Deadline, Line, Transfer
-from ._runtime import log, raise_if_from_signal, start, warn
+from ._runtime import log, raise_if_from_signal, warn
 from ._transport import NotSentError, Transport
 
 #: How long the first attempts wait for a server. Later rounds wait longer, because the cluster may be slow.
@@ -45,7 +44,7 @@ _LAST_MOMENT_SECONDS = 0.05
 _SECONDS_PER_BYTE = 4 / 2**20
 _WITHOUT_EFFECT = {"notLeader", "noLeader", "overloaded", "superseded"}
 _ERRORS = {"notAllowed": DeniedError, "compacted": CompactedError, "leaseNotFound": NotFoundError}
-_MEMBERS_HEADER = "Surfstore-Members"
+_encode_json = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":")).encode
 #: The least time between two attempts to read the members.
 _DISCOVERY_SECONDS = 5
 #: The retries of a request become a warning after this time, which an election rarely takes.
@@ -64,7 +63,7 @@ class Connection:
         self._given = self._servers = servers
         self._current = servers[0]
         #: The configuration whose members are in the list, as a header names it.
-        self._configuration: str | None = None
+        self._configuration: bytes | None = None
         self._next_discovery = self._next_warning = time.monotonic()
         #: The idle sessions, each with its last sequence number. A session has one write in flight.
         self._sessions: list[tuple[str, int]] = []
@@ -93,12 +92,12 @@ class Connection:
     def seconds_of(self, timeout: float | None) -> float:
         return self.deadline(timeout).end - time.monotonic()
 
-    def pause(self, attempt: int, deadline: Deadline, canceled: Event | None = None) -> None:
+    async def pause(self, attempt: int, deadline: Deadline, canceled: Event | None = None) -> None:
         """An exponential backoff with jitter, from 50 ms to 1 s."""
         seconds = min(1.0, 0.05 * 2 ** min(attempt, 5)) * (0.5 + random.random() / 2)
-        self.transport.closed.wait(max(0, min(seconds, deadline.end - time.monotonic())), canceled)
+        await self.transport.closed.wait(min(seconds, deadline.end - time.monotonic()), canceled)
 
-    def call(
+    async def call(
         self,
         path: str,
         members: Json,
@@ -108,21 +107,23 @@ class Connection:
     ) -> Json:
         """For a read, or a write that may be repeated."""
         return _read_result(
-            self.request(f"POST {path}", members, self.deadline(timeout), None, patience, canceled)
+            await self.request(f"POST {path}", members, self.deadline(timeout), "", patience, canceled)
         )
 
-    def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
+    async def write(self, path: str, members: Json, timeout: float | None, note: str | None = None) -> Json:
         self.notice_fork()
         deadline = self.deadline(timeout)
         text = (self._note if note is None else note).strip()
         if len(text) > 100:
             raise ValueError("shorten the note to 100 characters")
-        headers = {"SurfStore-Note": quote(text, errors="replace")} if text else {}
+        headers = f"SurfStore-Note: {quote(text, errors='replace')}\r\n" if text else ""
         while True:
-            session, sequence = self._take_session(deadline)
+            session, sequence = await self._take_session(deadline)
             numbered = {**members, "request": {"clientId": session, "sequence": sequence + 1}}
             try:
-                return _read_result(self.request(f"POST {path}", numbered, deadline, headers), is_write=True)
+                return _read_result(
+                    await self.request(f"POST {path}", numbered, deadline, headers), is_write=True
+                )
             except Error as error:
                 if error.code not in ("sessionExpired", "staleRequest", "requestReused"):
                     raise
@@ -134,23 +135,22 @@ class Connection:
                 if session:
                     self._sessions.append((session, sequence + 1))
 
-    def _take_session(self, deadline: Deadline) -> tuple[str, int]:
+    async def _take_session(self, deadline: Deadline) -> tuple[str, int]:
         with contextlib.suppress(IndexError):
             return self._sessions.pop()
-        return parse_json(self.request("POST /sessions", None, deadline))["clientId"], 0
+        return parse_json(await self.request("POST /sessions", b"", deadline))["clientId"], 0
 
-    def request(
+    async def request(
         self,
         request: str,
-        content: Json | bytes | None,
+        content: Json | bytes,
         deadline: Deadline,
-        headers: Mapping[str, str] | None = None,
+        headers: str = "",
         patience: float = PATIENCE,
         canceled: Event | None = None,
     ) -> bytes:
         """Returns the body of the first successful answer."""
         self.notice_fork()
-        canceled = canceled or cancellation.get() or Event()
         is_write = isinstance(content, dict) and "request" in content
         is_in_doubt, began = False, time.monotonic()
         failures: dict[Address, Error] = {}
@@ -163,8 +163,8 @@ class Connection:
                     if time.monotonic() >= deadline.end:
                         raise _deadline_error(list(failures.values()))
                     seconds = patience * (1 + min(attempt, 3))
-                    outcome = self._attempt(
-                        server, request, content, headers or {}, seconds, deadline, canceled
+                    outcome = await self._attempt(
+                        server, request, content, headers, seconds, deadline, canceled
                     )
                     if isinstance(outcome, bytes):
                         self._current = server
@@ -181,7 +181,7 @@ class Connection:
                         failures[server] = outcome
                     self._log_retry(request, outcome, began, deadline.end)
                     self._current = servers[(servers.index(server) + 1) % len(servers)]
-                self.pause(attempt, deadline, canceled)
+                await self.pause(attempt, deadline, canceled)
         except Error as error:
             error.may_have_applied = is_write and is_in_doubt
             raise
@@ -195,26 +195,25 @@ class Connection:
             self._next_warning, level = now + _WARNING_SECONDS, logging.WARNING
         log.log(level, "retrying %s after %.1f s: %s", request, now - began, failure)
 
-    def _attempt(
+    async def _attempt(
         self,
         server: Address,
         request: str,
         content: Any,
-        headers: Mapping[str, str],
+        headers: str,
         patience: float,
         deadline: Deadline,
-        canceled: Event,
+        canceled: Event | None,
     ) -> bytes | Error:
         """A failure that another server, or a later attempt, may not have is a DeadlineError."""
         servers, left = self._servers, max(deadline.end - time.monotonic(), 0.001)
         seconds, wait = min(patience, left), 0
         if isinstance(content, dict):
-            members = {**content, "timeout_ms": max(1, int(seconds * 700))}
-            text = json.dumps(members, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+            text = _encode_json({**content, "timeout_ms": max(1, int(seconds * 700))})
             wait = content.get("wait_ms", 0) / 1000
             # This error handler writes the lone surrogates of a binary name as escapes of JSON.
             content = text.encode("utf-8", "backslashreplace")
-            headers = {**headers, "Content-Type": "application/json"}
+            headers += "Content-Type: application/json\r\n"
         end, line = deadline.end, None
         if request.startswith(("GET /blocks/", "PUT /blocks/")):
             # A block may take any time while it makes progress.
@@ -222,17 +221,17 @@ class Connection:
         elif wait:
             # The answer to a poll that lasts until the deadline needs a moment to arrive.
             end = max(end, time.monotonic() + wait + 1)
-        size = len(content or b"")
+        size = len(content)
         transfer = Transfer(deadline, size, lambda padding: self._is_ready(server, padding), line)
-        limits = Limits(seconds + wait + size * _SECONDS_PER_BYTE, end, transfer=transfer)
+        limits = Limits(seconds + wait + size * _SECONDS_PER_BYTE, end, transfer)
         if len(servers) > 1 and left < patience * len(servers):
             probe = Probe(self.transport, server, servers)
             limits = limits._replace(is_frozen=probe.is_frozen, probe_after=wait + seconds / 4)
         try:
-            answer = self.transport.send(server, request, content, headers, limits, canceled)
+            answer = await self.transport.send(server, request, content, headers, limits, canceled)
         except DeniedError as denial:
             return denial
-        except (OSError, http.client.HTTPException) as cause:
+        except OSError as cause:
             raise_if_from_signal(cause)
             if isinstance(cause.__cause__, ssl.SSLCertVerificationError):
                 return DeniedError(f"{server}: {cause}; check ca= or SURFSTORE_CA")
@@ -250,42 +249,51 @@ class Connection:
             return DeadlineError(
                 f"{server}: the block was not stored; status {answer.status}, as from a proxy"
             )
-        configuration = answer.headers.get(_MEMBERS_HEADER, "")
-        is_new = self._configuration is None or configuration not in ("", self._configuration)
+        is_new = self._configuration is None or answer.configuration not in (b"", self._configuration)
         if is_new and time.monotonic() >= self._next_discovery:
             self._next_discovery = time.monotonic() + _DISCOVERY_SECONDS
-            join = start("discovery", self._discover, server, configuration)
-            join(max(0, min(seconds / 4, 0.5, max(end, deadline.end) - time.monotonic())))
+            ended = self._start_discovery(server, answer.configuration)
+            await ended.wait(min(seconds / 4, 0.5, max(end, deadline.end) - time.monotonic()))
         return answer.body
 
-    def _discover(self, server: Address, configuration: str) -> None:
+    def _start_discovery(self, server: Address, configuration: bytes) -> Event:
+        ended = Event()
+
+        async def discover() -> None:
+            try:
+                await self._discover(server, configuration)
+            finally:
+                ended.set()
+
+        driver.get().start("discovery", discover)
+        return ended
+
+    async def _discover(self, server: Address, configuration: bytes) -> None:
         """Adds the members that a server names, unless their addresses do not lead to that cluster."""
-        status = self._status_of(server)
+        status = await self._status_of(server)
         if status is None:
             return
         self._configuration = configuration
         own = parse_address(str(status.get("self")))
         # Behind a proxy or outside a container, the server's own address may lead nowhere, or elsewhere.
-        other = status if own == server else own and self._status_of(own)
+        other = status if own == server else own and await self._status_of(own)
         if other and abs(other.get("uptime", -9) - status.get("uptime", 9)) <= 5:
             is_same = all(other.get(name) == status.get(name) for name in ("id", "cluster"))
             members = [parse_address(each["address"]) for each in status.get("members", []) if is_same]
             self._servers = list(dict.fromkeys(self._given + without_placeholders(members)))
 
-    def _status_of(self, server: Address) -> Json | None:
+    async def _status_of(self, server: Address) -> Json | None:
         """Empty if the server gives no status, and None if it does not answer."""
-        with contextlib.suppress(OSError, http.client.HTTPException, Error):
-            answer = self.transport.send(server, "GET /admin/status", None, {}, Limits(2))
+        with contextlib.suppress(OSError, Error):
+            answer = await self.transport.send(server, "GET /admin/status", b"", "", Limits(2))
             return parse_json(answer.body) if answer.status == 200 and answer.body[:1] == b"{" else {}
         return None
 
-    def _is_ready(self, server: Address, padding: int) -> bool:
-        headers = {"Surfstore-Padding": "x" * padding} if padding else {}
-        with contextlib.suppress(OSError, http.client.HTTPException, Error):
-            return (
-                self.transport.send(server, "GET /readyz", None, headers, Limits(_READY_SECONDS)).status
-                == 200
-            )
+    async def _is_ready(self, server: Address, padding: int) -> bool:
+        headers = f"Surfstore-Padding: {'x' * padding}\r\n" if padding else ""
+        with contextlib.suppress(OSError, Error):
+            answer = await self.transport.send(server, "GET /readyz", b"", headers, Limits(_READY_SECONDS))
+            return answer.status == 200
         return False
 
     def notice_fork(self) -> None:

@@ -18,6 +18,7 @@ Moment = Union[int, datetime, str]
 E = TypeVar("E")
 
 _SURROGATE = re.compile("[\ud800-\udfff]")
+_TOMBSTONES = (["0"], [0], "0", 0)
 
 
 @dataclass(frozen=True)
@@ -81,9 +82,12 @@ class _Float(float):
         self.text = text
 
 
+_decode_json = json.JSONDecoder(parse_float=_Float).decode
+
+
 def parse_json(body: bytes) -> Json:
     try:
-        members = json.loads(body, parse_float=_Float)
+        members = _decode_json(body.decode("utf-8", "surrogatepass"))
     except ValueError:
         members = None
     if not isinstance(members, dict):
@@ -109,7 +113,7 @@ def key_entry(record: Json) -> KeyEntry:
         text = data.decode(errors="replace")
     else:
         text = value if isinstance(value, str) else _json_text(value)
-        data = _SURROGATE.sub("\ufffd", text).encode()
+        data = (text if text.isascii() else _SURROGATE.sub("\ufffd", text)).encode()
     ttl = record["ttl_ms"] / 1000 if "ttl_ms" in record else None
     return KeyEntry(record["name"], record["revision"], text, data, ttl, record.get("lease"))
 
@@ -121,7 +125,13 @@ def items_of(hashlist: Any) -> list[Any]:
 
 def is_live(record: Json) -> bool:
     """False for a missing name, and for the tombstone of a file."""
-    return "removed" not in record and items_of(record.get("hashlist")) not in (["0"], [0])
+    return "removed" not in record and record.get("hashlist") not in _TOMBSTONES
+
+
+def require_name(name: object) -> str:
+    if not isinstance(name, str):
+        raise TypeError(f"a name must be str, not {type(name).__name__}")
+    return name
 
 
 def bytes_of_name(name: str) -> bytes:

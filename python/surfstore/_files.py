@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import io
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import IO, Union
 
 from . import _attributes
-from ._blocks import BLOCK_BYTES, BlockReader, Blocks, hash_of, hashes_in, split
-from ._collection import Collection, require_name
-from ._entries import FileEntry, Json, Moment, is_live
+from ._blocks import BLOCK_BYTES, BlockReader, Download, Upload, hash_of, split
+from ._collection import Collection
+from ._driver import Call, blocking, run
+from ._entries import FileEntry, Json, Moment, is_live, require_name
 from ._errors import ConflictError, DeniedError, NotFoundError, RefusedError
 from ._records import Fenced, conditional, transact
-from ._source import Source
+from ._source import Readable, Source
 
 Content = Union[str, bytes, IO[bytes], IO[str], Iterable[bytes], Iterable[str]]
 
@@ -22,17 +23,17 @@ class Files(Collection[FileEntry]):
 
     _of = "files"
 
-    def read(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> bytes | None:
+    @blocking
+    async def read(
+        self, name: str, *, at: Moment | None = None, timeout: float | None = None
+    ) -> bytes | None:
         """Returns the verified content of a file, or None if the file does not exist."""
-        entry = self.entry(name, at=at, timeout=timeout)
-        return None if entry is None else b"".join(self._blocks_of(entry, timeout))
+        entry = await self._read_entry(name, at, timeout)
+        return None if entry is None else await Download(self._connection, entry, timeout).read()
 
     def open(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> io.BufferedReader:
         """Opens one version of a file for reading in bounded memory. Raises NotFoundError."""
-        entry = self.entry(name, at=at, timeout=timeout)
-        if entry is None:
-            raise NotFoundError(f"there is no file {name!r}")
-        return io.BufferedReader(BlockReader(self._blocks_of(entry, timeout)), BLOCK_BYTES)
+        return io.BufferedReader(BlockReader(run(self._open(name, at, timeout))), BLOCK_BYTES)
 
     def write(
         self,
@@ -54,18 +55,10 @@ class Files(Collection[FileEntry]):
         A failed call puts a seekable file back where it was. Any other source from which a failed call has
         read, such as a generator, raises ValueError in the next call.
         """
-        source = Source(content, size)
-        # Reports an outage or an invalid name before the content is consumed.
-        self.entry(name, timeout=timeout)
+        return run(self._write(name, Source(content, size), if_revision, lock, note, timeout))
 
-        def commit(hashes: list[str], epoch: int | None) -> int:
-            step = conditional({"file": name, "hashlist": hashes}, if_revision)
-            return transact(self._connection, [step], lock, note, timeout, epoch)
-
-        with source:
-            return Blocks(self._connection, timeout).write(split(source.chunks(), source.size), commit)
-
-    def move(
+    @blocking
+    async def move(
         self,
         source: str,
         target: str,
@@ -78,12 +71,12 @@ class Files(Collection[FileEntry]):
         """Renames a file atomically, with its permissions and time. Raises ConflictError if target exists."""
         connection, names = self._connection, [require_name(source), require_name(target)]
 
-        def commit(_hashes: list[str], epoch: int | None) -> int:
+        def commit(_hashes: list[str], epoch: int | None) -> Call[int]:
             return transact(connection, steps + updates, lock, note, timeout, epoch)
 
         attempt = 0
         while True:
-            old, new = connection.call("/records", {"files": names}, timeout)["files"]
+            old, new = await self._read_records(names, timeout)
             if not is_live(old):
                 raise NotFoundError(f"there is no file {source!r}")
             if if_revision not in (None, old["revision"]):
@@ -93,19 +86,21 @@ class Files(Collection[FileEntry]):
                 {"file": source, "ifRevision": old["revision"], "delete": True},
                 {"file": target, "ifRevision": 0, "hashlist": old["hashlist"]},
             ]
-            updates, blocks = self._moved_attributes(old, new, timeout)
+            updates, blocks = await self._moved_attributes(old, new, timeout)
+            upload = Upload(connection, timeout)
+            await upload.store(blocks)
             try:
-                return Blocks(connection, timeout).write(blocks, commit)
+                return await upload.commit(commit)
             except ConflictError as error:
                 # Otherwise another client has changed the attributes.
                 if error.failed == 1:
                     error.args = (f"{target!r} exists; nothing was renamed",)
                 if error.failed < len(steps):
                     raise
-            connection.pause(attempt, connection.deadline(None))
+            await connection.pause(attempt, connection.deadline(None))
             attempt += 1
 
-    def _moved_attributes(
+    async def _moved_attributes(
         self, old: Json, new: Json, timeout: float | None
     ) -> tuple[list[Json], list[bytes]]:
         """The steps that move a file's line of attributes, and their blocks."""
@@ -113,26 +108,26 @@ class Files(Collection[FileEntry]):
             return [], []
         names = list(dict.fromkeys(_attributes.entry_beside(each["name"]) for each in (old, new)))
         try:
-            records = self._connection.call("/records", {"files": names[:1]}, timeout)["files"]
+            records = await self._read_records(names[:1], timeout)
         except DeniedError:
             # The token does not cover the attributes of the folder.
             return [], []
         if is_live(records[0]) and names[1:]:
-            records += self._connection.call("/records", {"files": names[1:]}, timeout)["files"]
+            records += await self._read_records(names[1:], timeout)
         texts = dict.fromkeys(names, "")
         for record in filter(is_live, records) if is_live(records[0]) else []:
             try:
-                blocks = self._blocks_of(self._entry_of(record), timeout)
+                download = Download(self._connection, self._entry_of(record), timeout)
             except RefusedError:
                 return [], []
-            data = io.BufferedReader(BlockReader(blocks)).read(_attributes.ENTRY_BYTES_MAX + 1)
+            data = await download.read(_attributes.ENTRY_BYTES_MAX + 1)
             if len(data) > _attributes.ENTRY_BYTES_MAX:
                 return [], []
             texts[record["name"]] = data.decode("utf-8-sig", "replace")
         moved = (old["name"], old["version"]), (new["name"], new.get("version", 0) + 1)
         steps, all_blocks = [], []
         for record, text in zip(records, _attributes.move_line(texts, *moved).values()):
-            parts = list(split([text.encode()])) if text else []
+            parts = split(text.encode())
             hashlist = [hash_of(part) for part in parts] or ["0"]
             steps.append(
                 {"file": record["name"], "version": record.get("version", 0) + 1, "hashlist": hashlist}
@@ -140,8 +135,34 @@ class Files(Collection[FileEntry]):
             all_blocks += parts
         return steps, all_blocks
 
-    def _blocks_of(self, entry: FileEntry, timeout: float | None) -> Iterator[bytes]:
-        return Blocks(self._connection, timeout).read(entry.name, hashes_in(entry.name, entry.hashlist))
+    async def _read_records(self, names: list[str], timeout: float | None) -> list[Json]:
+        return list((await self._connection.call("/records", {"files": names}, timeout))["files"])
+
+    async def _open(self, name: str, at: Moment | None, timeout: float | None) -> Download:
+        entry = await self._read_entry(name, at, timeout)
+        if entry is None:
+            raise NotFoundError(f"there is no file {name!r}")
+        return Download(self._connection, entry, timeout)
+
+    async def _write(
+        self,
+        name: str,
+        source: Readable,
+        if_revision: int | None,
+        lock: Fenced | None,
+        note: str | None,
+        timeout: float | None,
+    ) -> int:
+        def commit(hashes: list[str], epoch: int | None) -> Call[int]:
+            step = conditional({"file": name, "hashlist": hashes}, if_revision)
+            return transact(self._connection, [step], lock, note, timeout, epoch)
+
+        # Reports an outage or an invalid name before the content is consumed.
+        await self._read_entry(name, None, timeout)
+        upload = Upload(self._connection, timeout)
+        async with source as size:
+            await upload.store_stream(source.read, size)
+            return await upload.commit(commit)
 
     def _entry_of(self, record: Json) -> FileEntry:
         return FileEntry(record["name"], record["revision"], record["version"], record["hashlist"])

@@ -7,7 +7,11 @@ import threading
 import time
 from collections import OrderedDict
 
-from ._cancel import Event
+from ._driver import Event
+from ._errors import DeadlineError
+
+#: A request that has less time left is not begun.
+_LAST_MOMENT_SECONDS = 0.1
 
 
 class Gate:
@@ -62,6 +66,23 @@ class Turn:
                 gate._inside[self] = False
                 self.admitted.set()
 
+    async def wait(self, seconds: float | None = None) -> bool:
+        """Returns whether the turn is admitted."""
+        return await self.admitted.wait(seconds, abandon=self.leave)
+
+    async def wait_while_moving(self, seconds: float) -> float:
+        """Returns what is left of the seconds, which begin again whenever an earlier call has arrived.
+
+        So a burst fails in an outage, but not on a cluster that answers.
+        """
+        began, left = time.monotonic(), seconds
+        while not self.admitted.is_set():
+            await self.wait(left)
+            left = max(began, self.gate.arrived_at) + seconds - time.monotonic()
+            if left < min(seconds / 2, _LAST_MOMENT_SECONDS) or left <= 0:
+                raise DeadlineError("no server has answered this client's earlier locks and leases in time")
+        return left
+
     def arrive(self, has_arrived: bool = True) -> None:
         with self.gate._guard:
             if has_arrived:
@@ -75,6 +96,11 @@ class Turn:
             self.gate._waiting.pop(self, None)
             self.gate._inside.pop(self, None)
             self.gate._admit_waiters()
+
+    def finish(self) -> None:
+        """Leaves after an answer of the servers."""
+        self.arrive()
+        self.leave()
 
     def __enter__(self) -> Turn:
         self.join()

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Optional
 
 from ._connection import PATIENCE, Connection
+from ._driver import run
 from ._entries import Json
 from ._errors import ClosedError, RefusedError
 from ._gate import Gate
@@ -23,7 +24,7 @@ _USABLE_SHARE = 4 / 5
 _RENEWAL_SHARE = 1 / 6
 _LEASES_PER_CALL = 1_000
 _LOCKS_PER_READ = 100
-#: How many waiters of one client for one name are in the servers' queue. Each takes a thread and a socket.
+#: How many waiters of one client for one name are in the servers' queue. Each takes a lease and a socket.
 _QUEUED_MAX = 32
 _REMOVED = "it has expired, or another client has removed it"
 
@@ -154,7 +155,8 @@ class Keeper:
             return
         members, timeout = {"ids": [each.id for each in due]}, max(each.seconds_left for each in due)
         try:
-            ended = set(self.connection.call("/leases/renew-many", members, timeout, _patience(due))["ended"])
+            answer = run(self.connection.call("/leases/renew-many", members, timeout, _patience(due)))
+            ended = set(answer["ended"])
         except Exception as error:
             self._retry([each for each in due if each in self._held and each.sent_at < sent_at], error)
             return
@@ -202,7 +204,7 @@ class Keeper:
         steps = [(each, step) for each in locks for step in each.fence]
         query, timeout = {"keys": [step["key"] for _, step in steps]}, min(each.ttl for each in locks)
         try:
-            keys = self.connection.call("/records", query, timeout, _patience(locks))["keys"]
+            keys = run(self.connection.call("/records", query, timeout, _patience(locks)))["keys"]
         except RefusedError:
             # The values of the locks may be too large for one answer.
             if len(locks) == 1:

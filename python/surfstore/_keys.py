@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import functools
 import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ._collection import Collection, require_name
-from ._entries import Json, KeyEntry, Moment, key_entry, ttl_ms
+from ._collection import Collection
+from ._driver import blocking, driver
+from ._entries import Json, KeyEntry, Moment, key_entry, require_name, ttl_ms
 from ._errors import ConflictError, LockLostError, RefusedError
 from ._records import Fenced, Leased, conditional, transact
 
@@ -19,22 +21,28 @@ class Keys(Collection[KeyEntry]):
 
     _of = "keys"
 
-    def get(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> str | None:
+    @blocking
+    async def get(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> str | None:
         """Returns the value as text, or None if the key does not exist."""
-        entry = self.entry(key, at=at, timeout=timeout)
+        entry = await self._read_entry(key, at, timeout)
         return None if entry is None else entry.text
 
-    def get_bytes(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> bytes | None:
+    @blocking
+    async def get_bytes(
+        self, key: str, *, at: Moment | None = None, timeout: float | None = None
+    ) -> bytes | None:
         """Like ``get``, for the exact bytes."""
-        entry = self.entry(key, at=at, timeout=timeout)
+        entry = await self._read_entry(key, at, timeout)
         return None if entry is None else entry.bytes
 
-    def get_json(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> Any:
+    @blocking
+    async def get_json(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> Any:
         """Like ``get``, and parses the text."""
-        entry = self.entry(key, at=at, timeout=timeout)
+        entry = await self._read_entry(key, at, timeout)
         return None if entry is None else entry.json()
 
-    def set(
+    @blocking
+    async def set(
         self,
         key: str,
         value: str | bytes,
@@ -47,18 +55,11 @@ class Keys(Collection[KeyEntry]):
         timeout: float | None = None,
     ) -> int:
         """Stores a value, and returns the new revision. ``if_revision=0`` requires that the key is new."""
-        if not isinstance(value, (str, bytes, bytearray, memoryview)):
-            raise TypeError(
-                f"a value must be str or bytes, not {type(value).__name__}; use str() or json.dumps()"
-            )
-        step = conditional({"key": require_name(key), "value": value}, if_revision)
-        if ttl is not None:
-            step["ttl_ms"] = ttl_ms(ttl)
-        if lease is not None:
-            step["lease"] = lease
-        return transact(self._connection, [step], lock, note, timeout)
+        step = _step_of(key, value, if_revision, ttl, lease)
+        return await transact(self._connection, [step], lock, note, timeout)
 
-    def update(
+    @blocking
+    async def update(
         self,
         key: str,
         change: Callable[[str | None], Value],
@@ -74,30 +75,37 @@ class Keys(Collection[KeyEntry]):
         """
         deadline, attempt = self._connection.deadline(timeout), 0
         while True:
-            old = self.entry(key, timeout=timeout)
+            old = await self._read_entry(key, None, timeout)
             if old is not None and old.text.encode(errors="replace") != old.bytes:
                 raise RefusedError(f"{key!r} is not text; use entry(), and set() with if_revision")
-            value = change(None if old is None else old.text)
+            value = await driver.get().call(functools.partial(change, None if old is None else old.text))
             revision, ttl, lease = (0, None, None) if old is None else (old.revision, old.ttl, old.lease)
+            step = _step_of(key, value, revision, ttl, lease)
             try:
-                self.set(
-                    key,
-                    value,
-                    if_revision=revision,
-                    ttl=ttl,
-                    lease=lease,
-                    lock=lock,
-                    note=note,
-                    timeout=timeout,
-                )
+                await transact(self._connection, [step], lock, note, timeout)
                 return value
             except LockLostError:
                 raise
             except ConflictError:
                 if time.monotonic() >= deadline.end:
                     raise ConflictError(f"other clients keep changing the key {key!r}") from None
-            self._connection.pause(attempt, deadline)
+            await self._connection.pause(attempt, deadline)
             attempt += 1
 
     def _entry_of(self, record: Json) -> KeyEntry:
         return key_entry(record)
+
+
+def _step_of(
+    key: str, value: object, if_revision: int | None, ttl: float | None, lease: Leased | str | None
+) -> Json:
+    if not isinstance(value, (str, bytes, bytearray, memoryview)):
+        raise TypeError(
+            f"a value must be str or bytes, not {type(value).__name__}; use str() or json.dumps()"
+        )
+    step = conditional({"key": require_name(key), "value": value}, if_revision)
+    if ttl is not None:
+        step["ttl_ms"] = ttl_ms(ttl)
+    if lease is not None:
+        step["lease"] = lease
+    return step

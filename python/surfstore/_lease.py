@@ -11,11 +11,13 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from ._cancel import Event, run_until
+from ._connection import Connection
+from ._driver import Event, blocking, run
 from ._entries import ttl_ms
 from ._errors import ClosedError, DeadlineError, Error, NotFoundError, RefusedError
+from ._gate import Turn
 from ._keeper import Keeper, Renewal
-from ._runtime import log, start_thread
+from ._runtime import log, raise_if_from_signal, start_thread
 from ._workers import delay_exit
 
 #: How long a caller waits for the clean-up after Ctrl-C or a failed wait.
@@ -33,27 +35,31 @@ class Prompt(functools.partial[object]):
 class Renewed:
     """A lease or a lock. The client's keeper renews it until it is released or lost."""
 
-    def __init__(
-        self, keeper: Keeper, ttl: float, timeout: float | None, on_lost: Callable[[], object] | None
-    ) -> None:
+    def __init__(self, keeper: Keeper, ttl: float, on_lost: Callable[[], object] | None) -> None:
         self._keeper, self._connection, self._ttl, self._pid = keeper, keeper.connection, ttl, os.getpid()
         self._on_lost = on_lost
         self._ended = Event()
         self._once = threading.Lock()
+        #: Marks the end of the latest revocation in the background.
+        self._revoked = Event()
+
+    async def _grant(self: Self, timeout: float | None) -> Self:
         # The first answer may have been delayed by an election, and a late one does not prove anything.
         for _ in range(2):
             sent_at = time.monotonic()
-            self._id = str(self._connection.write("/leases/grant", {"ttl_ms": ttl_ms(ttl)}, timeout)["id"])
-            self._renewal = Renewal(self._id, ttl, sent_at)
+            granted = await self._connection.write("/leases/grant", {"ttl_ms": ttl_ms(self._ttl)}, timeout)
+            self._id = str(granted["id"])
+            self._renewal = Renewal(self._id, self._ttl, sent_at)
             if self._renewal.seconds_left > 0:
                 break
         else:
-            raise DeadlineError(f"the cluster answers too slowly for a time to live of {ttl} s")
+            raise DeadlineError(f"the cluster answers too slowly for a time to live of {self._ttl} s")
         try:
-            keeper.add(self._renewal, self._lose)
+            self._keeper.add(self._renewal, self._lose)
         except BaseException:
-            self._revoke_quietly()
+            await self._abandon()
             raise
+        return self
 
     @property
     def is_held(self) -> bool:
@@ -64,9 +70,10 @@ class Renewed:
             return False
         return not self._ended.is_set()
 
-    def wait_lost(self, timeout: float | None = None) -> bool:
+    @blocking
+    async def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is lost or released, or the client is closed. Returns False after the timeout."""
-        return self._ended.wait(self._limit_of_wait(timeout)) or not self.is_held
+        return await self._ended.wait(self._limit_of_wait(timeout)) or not self.is_held
 
     def __enter__(self: Self) -> Self:
         if not self.is_held:
@@ -74,25 +81,25 @@ class Renewed:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        run(self._leave(is_interrupted=kind is KeyboardInterrupt))
+
+    async def _leave(self, is_interrupted: bool, turn: Turn | None = None) -> None:
+        """Ends a ``with`` block. An interrupted program does not wait through an outage."""
         # What is lost is left to expire.
         if not self.is_held:
             return
-        if kind is KeyboardInterrupt:
-            self._revoke_quietly()
-        else:
-            revoked = self._revoke_in_background()
-            run_until(None, revoked.wait, self._exit_seconds)
-            self._linger(revoked)
-
-    def _linger(self, revoked: Event) -> None:
-        """A short timeout limits the wait of a block, and must not leave a lock held for its time to live."""
-        if not revoked.is_set():
-            delay_exit(revoked, min(self._ttl, _LINGER_SECONDS) - self._exit_seconds)
-
-    @property
-    def _exit_seconds(self) -> float:
-        """How long the end of a block waits for the revocation."""
-        return min(self._ttl, self._connection.seconds_of(None))
+        if is_interrupted:
+            await self._abandon()
+            return
+        began, seconds = time.monotonic(), min(self._ttl, self._connection.seconds_of(None))
+        try:
+            self._end()
+            await self._revoke(seconds, turn)
+        except Exception as error:
+            raise_if_from_signal(error)
+            # A short timeout limits the wait of a block, and must not leave a lock held for its time to live.
+            if not await self._revoked.wait(began + seconds - time.monotonic()):
+                delay_exit(self._revoked, began + min(self._ttl, _LINGER_SECONDS) - time.monotonic())
 
     @property
     def _is_inherited(self) -> bool:
@@ -108,22 +115,49 @@ class Renewed:
     def _describe(self) -> str:
         return f"the lease {self._id}"
 
-    def _revoke_quietly(self) -> None:
-        run_until(None, self._revoke_in_background().wait, BRIEF_SECONDS)
+    async def _revoke(self, timeout: float | None, turn: Turn | None) -> int | None:
+        """Returns the number of deleted keys, or None if the lease had ended.
+
+        If the call fails or is interrupted, the revocation continues in the background.
+        """
+        if self._is_inherited:
+            return None
+        try:
+            with turn or contextlib.nullcontext():
+                if turn:
+                    timeout = await turn.wait_while_moving(self._connection.seconds_of(timeout))
+                self._end()
+                deleted = await self._send_revocation(self._connection, timeout)
+                if turn:
+                    turn.arrive()
+                return deleted
+        except (Exception, GeneratorExit) as error:
+            self._revoke_in_background()
+            if isinstance(error, DeadlineError):
+                error.may_have_applied = True
+            raise
+        except BaseException:
+            await self._abandon()
+            raise
+
+    async def _abandon(self) -> None:
+        """Leaves the revocation to the keeper, so that neither Ctrl-C nor a canceled task can stop it."""
+        await self._revoke_in_background().wait(BRIEF_SECONDS)
 
     def _revoke_in_background(self) -> Event:
         """Tries for as long as the lease can exist, and then sets the event."""
-        done, end = Event(), time.monotonic() + self._ttl
+        done = self._revoked = Event()
+        end = time.monotonic() + self._ttl
 
         def revoke() -> None:
             with contextlib.ExitStack() as finish, contextlib.suppress(Error):
                 finish.callback(done.set)
                 try:
-                    self._revoke(end - time.monotonic())
+                    run(self._send_revocation(self._connection, end - time.monotonic()))
                 except ClosedError:
                     # The key of a waiter would otherwise block the queue for its whole time to live.
                     with self._connection.reopened() as connection:
-                        connection.write("/leases/revoke", {"id": self._id}, end - time.monotonic())
+                        run(self._send_revocation(connection, end - time.monotonic()))
 
         if self._is_inherited:
             done.set()
@@ -135,15 +169,11 @@ class Renewed:
             self._end()
         return done
 
-    def _revoke(self, timeout: float | None) -> bool:
-        if self._is_inherited:
-            return False
-        self._end()
+    async def _send_revocation(self, connection: Connection, timeout: float | None) -> int | None:
         try:
-            self._connection.write("/leases/revoke", {"id": self._id}, timeout)
+            return int((await connection.write("/leases/revoke", {"id": self._id}, timeout))["deleted"])
         except NotFoundError:
-            return False
-        return True
+            return None
 
     def _end(self) -> bool:
         """Returns True only the first time."""
@@ -174,4 +204,9 @@ class Lease(Renewed):
 
     def revoke(self, *, timeout: float | None = None) -> bool:
         """Deletes the lease with its keys. Returns False if it had already expired or been revoked."""
-        return self._revoke(timeout)
+        return run(self._release(timeout))
+
+    async def _release(self, timeout: float | None, turn: Turn | None = None) -> bool:
+        if not self._is_inherited:
+            self._connection.transport.raise_if_ended()
+        return await self._revoke(timeout, turn) is not None

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import math
 import re
-import threading
 import time
 from collections.abc import Callable, Iterator
 
+from ._driver import Call, run
 from ._entries import Json, ttl_ms
 from ._errors import (
     ClosedError,
@@ -20,7 +20,7 @@ from ._errors import (
 )
 from ._gate import Turn
 from ._keeper import Keeper
-from ._lease import Renewed
+from ._lease import BRIEF_SECONDS, Renewed
 from ._records import POLL_SECONDS, list_records, transact
 from ._runtime import warn
 
@@ -35,65 +35,76 @@ class Lock(Renewed):
         self.name, self._wait = wait.name, wait
         #: The conditions that ``lock=`` adds to a write. They are true for as long as the lock is held.
         self.fence: list[Json] = []
-        super().__init__(wait.keeper, wait.ttl, wait.timeout, None)
+        super().__init__(wait.keeper, wait.ttl, None)
 
     def release(self, *, timeout: float | None = None) -> bool:
         """Returns False if the lock was no longer held. After a timeout, the release continues."""
-        if self._is_inherited:
+        return run(self._release(timeout))
+
+    async def _release(self, timeout: float | None, turn: Turn | None = None) -> bool:
+        if not self.is_held:
+            if not self._connection.transport.closed.is_set():
+                await self._abandon()
             return False
-        was_held = self.is_held
-        self._end()
         try:
-            if was_held:
-                transact(self._connection, [{**step, "delete": True} for step in self.fence], timeout=timeout)
-        except ConflictError:
-            was_held = False
+            # A key that was replaced has left the lease, and stays.
+            return (await self._revoke(timeout, turn) or 0) >= len(self.fence)
         except (ClosedError, DeadlineError):
-            self._revoke_quietly()
+            await self._revoked.wait(BRIEF_SECONDS)
             raise
-        if not self._connection.transport.closed.is_set():
-            self._revoke_quietly()
-        return was_held
 
     def _describe(self) -> str:
         return f"the lock {self.name!r}" if self.revision else f"the place in the queue of {self.name!r}"
 
-    def _contend(self, value: str | None, on_queued: Callable[[], None]) -> None:
-        """Queues with the key NAME/LEASE, and takes the key NAME once no older key is left in the queue."""
-        connection, wait = self._connection, self._wait
+    async def _contend(self, value: str | None, on_queued: Callable[[], None]) -> int:
+        """Queues with the key NAME/LEASE, and takes the key NAME once no older key is left in the queue.
+
+        Returns the revision of NAME. If the queue is empty, one transaction writes both keys.
+        """
         # Formatting a member of an Enum would give its name instead of its value.
         prefix = self.name + "/"
+        name_step = {"key": self.name, "ifRevision": 0, "value": value, "lease": self._id}
         # An empty value marks etcd's own contenders.
-        step = {
-            "key": f"{prefix}{int(self._id):x}",
-            "ifRevision": 0,
-            "value": value or None,
-            "lease": self._id,
-        }
-        queued = transact(connection, [step], timeout=wait.timeout)
-        self.fence = [{"key": step["key"], "ifRevision": queued}]
+        queue_step = {**name_step, "key": f"{prefix}{int(self._id):x}", "value": value or None}
+        queue, listed = await self._list(prefix)
+        taken = None if queue else await self._try([queue_step, name_step])
+        queued = taken or await transact(self._connection, [queue_step], timeout=self._wait.timeout)
+        self.fence = [{"key": queue_step["key"], "ifRevision": queued}]
+        # Only a write between the listing and the transaction can have changed the queue.
+        if queued != listed + 1:
+            queue, _ = await self._list(prefix)
         while True:
-            queue = list_records(connection, {"of": "keys", "prefix": prefix}, wait.timeout)
-            ahead = _contenders_before(queued, prefix, queue)
-            if ahead:
+            if ahead := _contenders_before(queued, prefix, queue):
+                if taken:
+                    await self._try([{"key": self.name, "ifRevision": taken, "delete": True}])
+                    taken = None
                 on_queued()
                 # Each waiter follows only its predecessor, so a release wakes only the next waiter.
-                self._wait_for_change(ahead[-1]["name"], ahead[-1]["revision"])
-                continue
-            try:
-                steps = [{**step, "key": self.name, "value": value}]
-                revision = transact(connection, steps, self, timeout=wait.timeout)
-            except LockLostError:
-                raise
-            except ConflictError:
-                on_queued()
-                self._wait_for_change(self.name, None)
+                await self._wait_for_change(ahead[-1]["name"], ahead[-1]["revision"])
+            elif revision := taken or await self._try([name_step]):
+                return revision
             else:
-                self.fence = [{"key": self.name, "ifRevision": revision}, *self.fence]
-                self.revision, self._renewal.fence = revision, self.fence
-                return
+                on_queued()
+                await self._wait_for_change(self.name, None)
+            queue, _ = await self._list(prefix)
 
-    def _wait_for_change(self, key: str, revision: int | None) -> None:
+    def _hold(self, revision: int, on_lost: Callable[[], object] | None) -> None:
+        self.fence = [{"key": self.name, "ifRevision": revision}, *self.fence]
+        self.revision, self._renewal.fence, self._on_lost = revision, self.fence, on_lost
+
+    def _list(self, prefix: str) -> Call[tuple[list[Json], int]]:
+        return list_records(self._connection, {"of": "keys", "prefix": prefix}, self._wait.timeout)
+
+    async def _try(self, steps: list[Json]) -> int | None:
+        """Returns None after a conflict, and raises LockLostError if the place in the queue is lost."""
+        try:
+            return await transact(self._connection, steps, self, timeout=self._wait.timeout)
+        except LockLostError:
+            raise
+        except ConflictError:
+            return None
+
+    async def _wait_for_change(self, key: str, revision: int | None) -> None:
         """Returns when the key has been removed, or no longer has this revision."""
         query: Json = {"of": "keys", "name": key, "binary_names": True}
         while True:
@@ -102,7 +113,7 @@ class Lock(Renewed):
             if self._wait.seconds_left <= 0:
                 raise self._wait.conflict()
             try:
-                page = self._connection.call("/feed", query, max(self._wait.seconds_left, 1))
+                page = await self._connection.call("/feed", query, max(self._wait.seconds_left, 1))
             except Error as error:
                 if error.code == "cursorRefused" or isinstance(error, DeadlineError):
                     return
@@ -157,59 +168,71 @@ class Wait:
     def conflict(self) -> ConflictError:
         return ConflictError(f"the lock {self.name!r} has another holder")
 
-    def pauses(self, turn: Turn) -> Iterator[float]:
+    def _pauses(self, turn: Turn) -> Iterator[float]:
         """Yields the seconds of each wait in the client's queue, and raises when the time is over."""
         end = self.keeper.connection.deadline(self.timeout).end
         seconds = 0.01
-        yield min(max(0, self.seconds_left), threading.TIMEOUT_MAX)
+        yield self.seconds_left
         # Only the answer to an earlier waiter tells a held lock from an outage.
         while not turn.gate.has_arrivals and turn.gate.arrived_at < self._began:
             if time.monotonic() >= end:
                 raise DeadlineError(f"no server has answered the earlier waiters for {self.name!r} in time")
-            yield min(seconds, max(0, end - time.monotonic()))
+            yield min(seconds, end - time.monotonic())
             seconds *= 2
         raise self.conflict()
 
-    def acquire(self, on_lost: Callable[[], object] | None) -> Lock:
+    async def acquire(self, on_lost: Callable[[], object] | None, request: Turn | None = None) -> Lock:
+        """``request`` limits the calls of a client that have neither queued at the servers nor ended."""
         turn = Turn(self.keeper.queue_for(self.name))
         # Ctrl-C could interrupt the methods of ``with``, and the abandoned turn would block the queue.
         try:
             turn.join()
-            for seconds in self.pauses(turn):
-                if turn.admitted.wait(seconds):
+            for seconds in self._pauses(turn):
+                if await turn.wait(seconds):
                     break
-            return self.contend(turn, on_lost)
+            if request is None:
+                return await self._contend(turn, on_lost, turn.arrive)
+
+            def arrive() -> None:
+                turn.arrive()
+                request.finish()
+
+            with request:
+                await request.wait_while_moving(self.keeper.connection.seconds_of(self.timeout))
+                lock = await self._contend(turn, on_lost, arrive)
+                request.finish()
+                return lock
         finally:
             try:
                 turn.leave()
             finally:
                 turn.leave()
 
-    def contend(
-        self, turn: Turn, on_lost: Callable[[], object] | None, on_queued: Callable[[], None] = lambda: None
+    async def _contend(
+        self, turn: Turn, on_lost: Callable[[], object] | None, on_queued: Callable[[], None]
     ) -> Lock:
         """A waiter that loses its lease, as in an outage, queues again."""
-
-        def arrive() -> None:
-            turn.arrive()
-            on_queued()
-
         while True:
             lock = None
             try:
-                lock = Lock(self)
-                lock._contend(self._value, arrive)
-                lock._on_lost = on_lost
+                lock = await Lock(self)._grant(self.timeout)
+                lock._hold(await lock._contend(self._value, on_queued), on_lost)
                 if lock.is_held:
                     held, lock = lock, None
                     return held
             except (DeadlineError, LockLostError, NotFoundError) as error:
                 if isinstance(error, DeadlineError) and self.seconds_left <= 0:
                     raise
+            except GeneratorExit:
+                # A coroutine that is being destroyed cannot wait.
+                if lock is not None:
+                    lock._revoke_in_background()
+                    lock = None
+                raise
             finally:
                 # This also removes a key whose write is still in flight, because that write then fails.
                 if lock is not None:
-                    lock._revoke_quietly()
+                    await lock._abandon()
             if self.seconds_left <= 0:
                 raise DeadlineError(f"the cluster answers too slowly for a time to live of {self.ttl} s")
             turn.arrive(False)

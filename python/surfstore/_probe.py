@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import http.client
-import threading
+import functools
 import time
 
 from ._addresses import Address
+from ._driver import driver
 from ._errors import Error
 from ._exchange import Limits
 from ._runtime import ignoring
@@ -28,14 +28,14 @@ class Probe:
         if self._began is None:
             self._began = time.monotonic()
             for server in self._servers:
-                with ignoring(RuntimeError):
-                    threading.Thread(target=self._ask, args=(server, self._began), daemon=True).start()
+                ask = functools.partial(self._ask, server, self._began)
+                driver.get().start("probe", ask, is_optional=True)
         answers = self._answered_after.copy()
         if not answers or self._server in answers:
             return False
         return time.monotonic() - self._began > 2 * min(answers.values()) + _GRACE_SECONDS
 
-    def _ask(self, server: Address, began: float) -> None:
-        with ignoring(OSError, http.client.HTTPException, Error):
-            if self._transport.send(server, "GET /admin/status", None, {}, Limits(2)).status < 500:
+    async def _ask(self, server: Address, began: float) -> None:
+        with ignoring(OSError, Error):
+            if (await self._transport.send(server, "GET /admin/status", b"", "", Limits(2))).status < 500:
                 self._answered_after[server] = time.monotonic() - began

@@ -6,7 +6,7 @@ import math
 import time
 from collections.abc import Callable
 
-from ._runtime import start
+from ._driver import Call, driver
 
 #: The rate that servers require of their clients.
 _BYTES_PER_SECOND_MIN = 500
@@ -62,7 +62,7 @@ class Transfer:
     """
 
     def __init__(
-        self, deadline: Deadline, size: int, is_ready: Callable[[int], bool], line: Line | None
+        self, deadline: Deadline, size: int, is_ready: Callable[[int], Call[bool]], line: Line | None
     ) -> None:
         self.deadline, self._is_ready, self._line = deadline, is_ready, line
         self._ready_at = self._asked_at = self._sent_at = time.monotonic()
@@ -95,17 +95,17 @@ class Transfer:
         self._upload_end = -math.inf
 
     def ask_if_due(self, seconds_left: float) -> None:
-        """Asks the server when a third of the time that was left has passed."""
+        """During an upload, asks the server when a third of the time that was left has passed."""
         now = time.monotonic()
-        if self.is_uploading and not self._is_asking and now - self._asked_at > max(0.1, seconds_left / 2):
+        if not self._is_asking and now - self._asked_at > max(0.1, seconds_left / 2):
             self._is_asking = True
-            start("ping", self._ask)
+            driver.get().start("ping", self._ask)
 
-    def _ask(self) -> None:
+    async def _ask(self) -> None:
         began = time.monotonic()
         elapsed = began - self._sent_at
         padding = _PADDING_BYTES if elapsed >= self._measures_after else 0
-        is_ready = self._is_ready(padding)
+        is_ready = await self._is_ready(padding)
         if padding:
             self._measures_after = elapsed + (time.monotonic() - began) / _MEASURING_SHARE
         if is_ready and self._upload_end > -math.inf:

@@ -11,8 +11,6 @@ import traceback
 import warnings
 from collections.abc import Callable, Iterator
 
-from ._cancel import run_until
-
 #: It has no NullHandler, so that a program that configures no logging still shows why it waits.
 log = logging.getLogger("surfstore")
 
@@ -47,10 +45,8 @@ def ignoring(*kinds: type[Exception]) -> Iterator[None]:
 
 
 def start_thread(name: str, work: Callable[..., object], *args: object) -> threading.Thread:
-    """Runs work in a daemon thread, beyond a canceled call. Raises RuntimeError if no thread can start."""
-    thread = threading.Thread(
-        target=run_until, args=(None, work, *args), name=f"surfstore {name}", daemon=True
-    )
+    """Runs work in a daemon thread. Raises RuntimeError if no thread can start."""
+    thread = threading.Thread(target=work, args=args, name=f"surfstore {name}", daemon=True)
     thread.start()
     return thread
 
@@ -60,5 +56,5 @@ def start(name: str, work: Callable[..., object], *args: object) -> Callable[[fl
     # Python 3.12 starts no thread in a function of atexit.
     with ignoring(RuntimeError):
         return start_thread(name, work, *args).join
-    run_until(None, work, *args)
+    work(*args)
     return lambda _timeout: None

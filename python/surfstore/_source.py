@@ -9,16 +9,19 @@ import inspect
 import io
 import sys
 import weakref
-from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
-from typing import Any, NoReturn
+from collections.abc import Generator, Iterable, Iterator, Mapping, Sequence, Set
+from typing import Any, NoReturn, Protocol
 
 from . import _streams
 from ._blocks import BLOCK_BYTES
-from ._errors import RefusedError
+from ._driver import Event
+from ._errors import ClosedError, RefusedError
 from ._runtime import ignoring
 
 TRUNCATED = "the file was truncated during the write, so nothing was stored; write it again"
 _ALREADY_READ = "another write has read from this source, so nothing was stored; give each write a new source"
+#: One read collects parts up to this size, because it may cost a step between two threads.
+_READ_BYTES = 16 * BLOCK_BYTES
 
 #: The sources that a write is reading, or that a failed write could not rewind. By id, because a source need
 #: not be hashable. The value, a weak reference or else a list with the source, guards the id.
@@ -61,20 +64,40 @@ def refuse_empty(position: int | None) -> NoReturn:
     )
 
 
-class Source:
-    """If its ``with`` block fails, the content is rewound, or else remembered as incomplete."""
+def refuse_short(length: int, size: int | None) -> None:
+    if length < (size or 0):
+        raise ValueError(
+            f"the source has ended after {length} bytes, although size is {size}, "
+            "so nothing was stored; give the exact size, or a lower one"
+        )
 
-    def __init__(self, content: Any, size: int | None) -> None:
+
+class Readable(Protocol):
+    """If its ``async with`` block fails, the content is rewound, or else remembered as incomplete."""
+
+    async def __aenter__(self) -> int:
+        """Returns the expected number of bytes, or 0 if that is unknown."""
+
+    async def read(self) -> bytes:
+        """The result is empty only at the end."""
+
+    async def __aexit__(self, kind: type[BaseException] | None, /, *_: object) -> None: ...
+
+
+class Source:
+    """Reads content that is not asynchronous, in the calling thread."""
+
+    def __init__(self, content: Any, size: int | None, canceled: Event | None = None) -> None:
         if isinstance(content, (str, bytes, bytearray, memoryview)):
             content = io.BytesIO(content.encode() if isinstance(content, str) else content)
         self._is_file = hasattr(content, "read")
         if isinstance(content, (Mapping, Set)) or not (self._is_file or isinstance(content, Iterable)):
             raise TypeError(f"the content must be str, bytes or an open file, not {type(content).__name__}")
-        self._content, self._hint = content, size
+        self._content, self._hint, self._canceled = content, size, canceled
         self._is_touched = False
         self._head, self._length = b"", 0
 
-    def __enter__(self) -> Source:
+    async def __aenter__(self) -> int:
         if id(self._content) in _touched:
             raise ValueError(_ALREADY_READ)
         stream = self._stream = self._content if self._is_file else iter(self._content)
@@ -85,9 +108,11 @@ class Source:
             release(stream)
             raise
         self._left = max(0, (self._end or 0) - (self._start or 0))
-        return self
+        self._chunks = self._read_chunks()
+        return self._left if self._hint is None else self._hint
 
-    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        self._chunks.close()
         is_list = isinstance(self._content, Sequence) and not self._is_file
         if kind is None or not self._is_touched or is_list or self._rewind():
             release(self._stream)
@@ -100,12 +125,15 @@ class Source:
             with ignoring(Exception):
                 self._stream.close()
 
-    @property
-    def size(self) -> int:
-        """The expected number of bytes, or 0 if that is unknown."""
-        return self._left if self._hint is None else self._hint
+    async def read(self) -> bytes:
+        collected = bytearray()
+        while len(collected) < _READ_BYTES and (chunk := next(self._chunks, b"")):
+            if self._canceled and self._canceled.is_set():
+                raise ClosedError("the call is canceled")
+            collected += chunk
+        return bytes(collected)
 
-    def chunks(self) -> Iterator[bytes]:
+    def _read_chunks(self) -> Generator[bytes, None, None]:
         is_whole = isinstance(self._content, Sequence) or _streams.is_at_start(self._stream)
         self._is_touched = True
         for chunk in filter(None, map(encode, self._read() if self._is_file else self._stream)):
@@ -119,16 +147,12 @@ class Source:
         if self._length < self._left and (_streams.end_of(self._stream) or 0) < (self._end or 0):
             raise RefusedError(TRUNCATED)
         self._is_touched = self._length > 0
-        if self._length < (self._hint or 0):
-            raise ValueError(
-                f"the source has ended after {self._length} bytes, although size is {self._hint}, "
-                "so nothing was stored; give the exact size, or a lower one"
-            )
+        refuse_short(self._length, self._hint)
         if self._length == 0 and self._hint is None and not is_whole:
             refuse_empty(self._start)
 
     def _read(self) -> Iterator[Any]:
-        with _streams.reader_of(self._stream) as read:
+        with _streams.reader_of(self._stream, self._canceled) as read:
             while (chunk := read(BLOCK_BYTES)) not in (b"", "", None):
                 yield chunk
         if chunk is None or _streams.would_block(self._stream):

@@ -12,7 +12,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ._cancel import cancellation
+from ._driver import Event
 from ._errors import ClosedError
 from ._runtime import ignoring
 
@@ -89,12 +89,11 @@ def would_block(stream: Any) -> bool:
 
 
 @contextlib.contextmanager
-def reader_of(stream: Any) -> Iterator[Callable[[int], Any]]:
+def reader_of(stream: Any, canceled: Event | None) -> Iterator[Callable[[int], Any]]:
     """Gives the ``read`` of a stream. For a pipe or a terminal, canceling the call ends its wait.
 
     A thread that stayed in ``read`` would block ``close``, and abort the interpreter at its exit.
     """
-    canceled = cancellation.get()
     if canceled is None or not _is_blocking_pipe(stream):
         yield stream.read
         return

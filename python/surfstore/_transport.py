@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import os
 import re
@@ -10,24 +11,21 @@ import ssl
 import threading
 import time
 import weakref
-from collections.abc import Callable, Mapping
-from contextvars import ContextVar
+from collections.abc import Callable
 from typing import Any, Union
 
 from ._addresses import Address, read_text
-from ._cancel import Event
+from ._driver import Event, Timer, driver
 from ._errors import ClosedError, ConfigError, DeniedError
 from ._exchange import Answer, Exchange, Limits
 from ._runtime import ignoring, raise_if_from_signal
 
 Token = Union[str, Callable[[], str]]
-Timer = Callable[[float, Callable[[], object]], None]
 
 #: An older connection may have been closed by the server, which would leave the outcome of a write in doubt.
 _IDLE_SECONDS = 4
 _SWEEP_SECONDS = 1
-#: The timer of the event loop that awaits the call. Without a timer, the next call closes old connections.
-call_later: ContextVar[Timer] = ContextVar("call_later")
+_UNCANCELABLE = contextlib.nullcontext()
 
 
 class NotSentError(OSError):
@@ -52,7 +50,7 @@ class Transport:
         # Reports unusable credentials at once.
         self._tls_context()
         if isinstance(self._token, str):
-            self._authorization()
+            self._token = _check_token(self._token)
 
     def reset(self) -> None:
         """A forked process must not share the connections, the locks or the SSL context of its parent."""
@@ -64,6 +62,7 @@ class Transport:
         self._idle: list[tuple[Address, float, socket.socket]] = []
         self._busy: set[Exchange] = set()
         #: The timer of the latest awaited call, which also serves the threads that renew and revoke leases.
+        #: Without a timer, the next call closes old connections.
         self._call_later: Timer | None = None
         self._scheduled_at = -math.inf
 
@@ -75,62 +74,63 @@ class Transport:
         vars(self).update(state, closed=Event())
         self.reset()
 
-    def raise_if_ended(self, canceled: Event) -> None:
+    def raise_if_ended(self, canceled: Event | None = None) -> None:
         if self.closed.is_set():
             raise ClosedError("the client is closed")
-        if canceled.is_set():
+        if canceled and canceled.is_set():
             raise ClosedError("the call is canceled")
 
-    def send(
+    async def send(
         self,
         server: Address,
         request: str,
-        body: bytes | None,
-        headers: Mapping[str, str],
+        body: bytes,
+        headers: str,
         limits: Limits,
         canceled: Event | None = None,
     ) -> Answer:
-        """Sends a request such as ``GET /path``. Raises OSError or HTTPException if no answer arrives."""
-        authorization = self._authorization()
-        if authorization and not self._may_get_token(server):
+        """Sends a request such as ``GET /path``. Raises OSError if no answer arrives."""
+        token = self._token if isinstance(self._token, str) else await _ask_for_token(self._token)
+        if token and not self._may_get_token(server):
             advice = (
                 f"set ca= or SURFSTORE_CA, or give the cluster as http://{server} to send it in plain text"
             )
             raise DeniedError(f"{server}: the token is not sent without TLS: {advice}")
         # A web page cannot send this header, so a server accepts the request under any host name.
-        headers = {**headers, **authorization, "Sec-Surfstore-Client": "1"}
-        canceled = canceled or Event()
+        headers += "Sec-Surfstore-Client: 1\r\n"
+        if token:
+            headers += f"Authorization: Bearer {token}\r\n"
         with self._guard:
             exchange = Exchange(server, self._take_idle(server), limits)
             context = self._tls_context() if exchange.sock is None else None
             self._busy.add(exchange)
         try:
-            with canceled.calling(lambda: self._interrupt(exchange)):
+            with canceled.calling(lambda: self._interrupt(exchange)) if canceled else _UNCANCELABLE:
                 if exchange.sock is None:
                     try:
-                        exchange.connect(context)
+                        await exchange.connect(context)
                     except OSError as error:
                         raise_if_from_signal(error)
                         raise NotSentError(str(error) or "no connection") from error
                 self.raise_if_ended(canceled)
-                return exchange.run(request, body, headers)
+                return await exchange.run(request, body, headers)
         except OSError:
             # A firewall that has dropped this connection without notice has dropped the older ones too.
             with self._guard:
-                while not canceled.is_set() and (sock := self._take_idle(server)):
+                while not (canceled and canceled.is_set()) and (sock := self._take_idle(server)):
                     sock.close()
             raise
         finally:
             with self._guard:
                 self._busy.discard(exchange)
-                if exchange.is_reusable and not self.closed.is_set() and not canceled.is_set():
+                if exchange.is_reusable and not self.closed.is_set() and not (canceled and canceled.is_set()):
                     self._idle.append((server, time.monotonic(), exchange.sock))
                     self._schedule_sweep()
                 elif exchange.sock is not None:
                     exchange.sock.close()
 
     def close(self) -> None:
-        """Also ends the requests of other threads."""
+        """Also ends the requests of other threads and tasks."""
         self.closed.set()
         with self._guard:
             while self._idle:
@@ -147,9 +147,11 @@ class Transport:
 
     def _schedule_sweep(self) -> None:
         """A timer for each request would fill the pipe through which a blocked loop also receives signals."""
-        self._call_later = call_later.get(self._call_later)
         # The limit is half a period, so that a timer that fires slightly early still schedules the next.
-        if self._call_later and self._idle and time.monotonic() - self._scheduled_at > _SWEEP_SECONDS / 2:
+        if time.monotonic() - self._scheduled_at <= _SWEEP_SECONDS / 2:
+            return
+        self._call_later = driver.get().timer() or self._call_later
+        if self._call_later and self._idle:
             self._scheduled_at = time.monotonic()
             # A client that the program has dropped must free its sockets at once.
             sweep = weakref.WeakMethod(self._sweep)
@@ -166,27 +168,19 @@ class Transport:
 
     def _take_idle(self, server: Address) -> socket.socket | None:
         self._close_expired()
-        while places := [place for place, (each, _, _) in enumerate(self._idle) if each == server]:
-            sock = self._idle.pop(places[-1])[2]
-            if _is_open(sock):
-                return sock
-            sock.close()
+        place = len(self._idle)
+        while (place := min(place, len(self._idle)) - 1) >= 0:
+            if self._idle[place][0] == server:
+                sock = self._idle.pop(place)[2]
+                if _is_open(sock):
+                    return sock
+                sock.close()
         return None
 
     def _may_get_token(self, server: Address) -> bool:
         """A given address keeps its own scheme, and the servers that it names inherit an ``http://``."""
         schemes = [self._schemes[server]] if server in self._schemes else self._schemes.values()
         return self._is_tls or server.is_loopback or "http" in schemes
-
-    def _authorization(self) -> dict[str, str]:
-        try:
-            token = (self._token if isinstance(self._token, str) else self._token()).strip()
-        except OSError as error:
-            raise_if_from_signal(error)
-            raise ConfigError(f"the function of the token has failed: {error}") from error
-        if not re.fullmatch(r"[!-~]*", token):
-            raise ConfigError("the token has a space or is not ASCII: give it without its level and name")
-        return {"Authorization": f"Bearer {token}"} if token else {}
 
     def _tls_context(self) -> ssl.SSLContext | None:
         """Reads the file again for each new connection, so that the CA can be rotated."""
@@ -212,12 +206,26 @@ class Transport:
         return self._context
 
 
+async def _ask_for_token(function: Callable[[], str]) -> str:
+    try:
+        return _check_token(await driver.get().call(function))
+    except OSError as error:
+        raise_if_from_signal(error)
+        raise ConfigError(f"the function of the token has failed: {error}") from error
+
+
+def _check_token(text: str) -> str:
+    if not re.fullmatch(r"[!-~]*", token := text.strip()):
+        raise ConfigError("the token has a space or is not ASCII: give it without its level and name")
+    return token
+
+
 def _is_open(sock: socket.socket) -> bool:
     """An idle connection has nothing to read, unless the server or a proxy has ended it."""
-    with ignoring(OSError):
-        sock.settimeout(0)
-        try:
-            sock.recv(1)
-        except (BlockingIOError, ssl.SSLWantReadError):
-            return True
+    try:
+        sock.recv(1)
+    except (BlockingIOError, ssl.SSLWantReadError):
+        return True
+    except OSError as error:
+        raise_if_from_signal(error)
     return False

@@ -11,10 +11,9 @@ import weakref
 from collections import deque
 from collections.abc import Callable
 
-from ._cancel import Event, run_until
+from ._driver import Event, run
 from ._runtime import ignoring, log, start_thread
 
-_THREADS_MAX = 16
 #: An idle thread stays for this long, because the next job of a busy program follows at once.
 IDLE_SECONDS = 0.05
 #: At the end of the program, how long the jobs that are left may make no progress.
@@ -22,8 +21,8 @@ _EXIT_SECONDS = 0.5
 
 
 class Workers:
-    def __init__(self, name: str, finishes_at_exit: bool = False) -> None:
-        self._name, self._pid = name, os.getpid()
+    def __init__(self, name: str, threads_max: int = 16, finishes_at_exit: bool = False) -> None:
+        self._name, self._threads_max, self._pid = name, threads_max, os.getpid()
         # Ctrl-C can interrupt the ``with`` of a Condition so that it stays locked, but not that of a lock.
         self._guard = threading.RLock()
         self._changed = threading.Condition(self._guard)
@@ -46,11 +45,11 @@ class Workers:
         """If the pool has no thread and can start none, the caller's thread does the job."""
         # At the end of the interpreter, daemon threads no longer run.
         if sys.is_finalizing() or not self._enqueue(job):
-            run_until(None, job)
+            job()
 
     def _enqueue(self, job: Callable[[], object]) -> bool:
         with self._guard:
-            if len(self._threads) < min(_THREADS_MAX, self._busy + len(self._jobs) + 1):
+            if len(self._threads) < min(self._threads_max, self._busy + len(self._jobs) + 1):
                 with ignoring(RuntimeError):
                     self._threads.add(start_thread(self._name, self._work))
             if self._threads:
@@ -116,9 +115,9 @@ def delay_exit(event: Event, seconds: float) -> None:
                     del _awaited[pid]
                     return
                 each, end = _awaited[pid].popleft()
-            each.wait(max(0, end - time.monotonic()))
+            run(each.wait(end - time.monotonic()))
 
     with _awaited_guard, ignoring(RuntimeError):
         if pid not in _awaited:
-            threading.Thread(target=run_until, args=(None, wait), name="surfstore exit", daemon=False).start()
+            threading.Thread(target=wait, name="surfstore exit", daemon=False).start()
         _awaited.setdefault(pid, deque()).append((event, time.monotonic() + seconds))

@@ -7,44 +7,32 @@ async with surfstore.aio.connect("localhost:9001") as client:
 from __future__ import annotations
 
 import asyncio
-import functools
-import io
 import os
 from collections.abc import AsyncIterable, AsyncIterator, Callable
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar
 
 from . import _client, _files, _keys, _lease, _lock, _watch
 from ._addresses import Location
-from ._async_source import AsyncFile, AsyncSource, is_asynchronous
-from ._blocks import BLOCK_BYTES
-from ._bridge import (
-    Calls,
-    Opening,
-    awaitable,
-    closing,
-    in_thread,
-    is_admitted,
-    iterable,
-    on_this_loop,
-    shielded,
-    wait_for,
-    wait_for_turn,
-)
-from ._cancel import on_cancel
+from ._async_source import AsyncFile, is_asynchronous, source_of
+from ._blocks import BLOCK_BYTES, Download
 from ._collection import Collection
+from ._driver import coroutine_of
 from ._entries import Change, E, FileEntry, KeyEntry, Moment
 from ._errors import DeadlineError
-from ._gate import Turn
+from ._gate import Gate, Turn
+from ._loop import Calls, Opening, awaitable, on_this_loop, use_loop
 from ._records import Fenced
 from ._transport import Token
 
 __all__ = ["Client", "File", "Files", "Keys", "Lease", "Lock", "Watch", "connect"]
 
-_Held = TypeVar("_Held", bound=_lease.Renewed)
+_Held = TypeVar("_Held", _lease.Lease, _lock.Lock)
 _Self = TypeVar("_Self", bound="_Renewed[Any]")
 
 #: How many locks and leases a client requests at a time, and how many it releases.
 _REQUESTS_MAX = 16
+#: A listing returns control to the loop after this many entries.
+_ENTRIES_PER_STEP = 1_000
 
 
 def connect(
@@ -76,10 +64,13 @@ class Client:
         """Grants a lease that renews itself. ``on_lost`` runs on the event loop."""
 
         async def grant() -> Lease:
-            notify = on_this_loop(on_lost)
-            lease = await self._hold(
-                timeout, lambda left, _: self._plain.lease(ttl, on_lost=notify, timeout=left)
-            )
+            use_loop()
+            lease = _lease.Lease(self._plain._keepers.current(), ttl, on_this_loop(on_lost))
+            with self._requests.turn() as request:
+                await lease._grant(
+                    await request.wait_while_moving(self._plain._connection.seconds_of(timeout))
+                )
+                request.arrive()
             return Lease(lease, self._releases)
 
         return Opening(grant())
@@ -96,35 +87,18 @@ class Client:
         """Acquires a fair lock. A canceled wait leaves the queue. ``on_lost`` runs on the event loop."""
 
         async def acquire() -> Lock:
+            use_loop()
             wait = _lock.Wait(self._plain._keepers.current(), name, ttl, value, timeout)
-            notify = on_this_loop(on_lost)
-            with Turn(wait.keeper.queue_for(name)) as turn:
-                for seconds in wait.pauses(turn):
-                    if await is_admitted(turn, seconds):
-                        break
-                lock = await self._hold(wait.timeout, lambda _, finish: wait.contend(turn, notify, finish))
-            return Lock(lock, self._releases)
+            return Lock(await wait.acquire(on_this_loop(on_lost), self._requests.turn()), self._releases)
 
         return Opening(acquire())
 
-    async def _hold(
-        self, timeout: float | None, acquire: Callable[[float, Callable[[], None]], _Held]
-    ) -> _Held:
-        """``acquire`` gets the seconds that are left, and a function that makes room for other requests."""
-
-        def finish() -> None:
-            request.arrive()
-            request.leave()
-
-        with self._requests.turn() as request:
-            left = await wait_for_turn(request, self._plain._connection.seconds_of(timeout))
-            held = await in_thread(lambda: acquire(left, finish), _lease.Renewed._revoke_in_background)
-            finish()
-        return held
-
     async def close(self) -> None:
         """Ends all calls and watches. Locks and leases that are held then expire."""
-        await closing(self._plain.close)
+        self._plain.close()
+        # The program may end now. ``on_lost`` takes one step of the loop to become a task, and one to run.
+        await asyncio.sleep(0)
+        await asyncio.sleep(0)
 
     async def __aenter__(self) -> Client:
         return self
@@ -156,18 +130,32 @@ class _Collection(Generic[E]):
         timeout: float | None = None,
     ) -> Watch[E]:
         """Yields the current entries under a prefix, and then their changes, to ``async for``."""
-        watch = self._plain.watch
-        return Watch(
-            watch(prefix, exact=exact, every_change=every_change, progress=progress, timeout=timeout)
+        return Watch(self._plain._feed(prefix, exact, every_change, progress, timeout))
+
+    async def list(
+        self, prefix: str = "", *, at: Moment | None = None, timeout: float | None = None
+    ) -> AsyncIterator[E]:
+        """Yields the entries under a prefix in the order of their names, all as of one revision."""
+        entries = await self._calls.run(
+            coroutine_of(Collection.list), self._plain, prefix, at=at, timeout=timeout
         )
+        for count, entry in enumerate(entries, 1):
+            yield entry
+            if count % _ENTRIES_PER_STEP == 0:
+                await asyncio.sleep(0)
+
+    async def versions(self, name: str, *, timeout: float | None = None) -> AsyncIterator[Change[E]]:
+        """Yields the versions of a name that the history has, newest first."""
+        read_page = self._plain._version_pages(name, timeout)
+        while changes := await self._calls.run(read_page):
+            for change in changes:
+                yield change
 
 
 class Keys(_Collection[KeyEntry]):
     """Has the methods of ``surfstore.Keys``."""
 
     entry = awaitable(_keys.Keys.entry)
-    list = iterable(_keys.Keys.list)
-    versions = iterable(_keys.Keys.versions)
     get = awaitable(_keys.Keys.get)
     get_bytes = awaitable(_keys.Keys.get_bytes)
     get_json = awaitable(_keys.Keys.get_json)
@@ -181,15 +169,16 @@ class Files(_Collection[FileEntry]):
     _plain: _files.Files
 
     entry = awaitable(_files.Files.entry)
-    list = iterable(_files.Files.list)
-    versions = iterable(_files.Files.versions)
     read = awaitable(_files.Files.read)
     move = awaitable(_files.Files.move)
 
     def open(self, name: str, *, at: Moment | None = None, timeout: float | None = None) -> Opening[File]:
         """Opens one version of a file for reading in bounded memory. Raises NotFoundError."""
-        files, calls = self._plain, self._calls
-        return Opening(calls.run(lambda: File(files.open(name, at=at, timeout=timeout), calls)))
+
+        async def begin() -> File:
+            return File(await self._calls.run(self._plain._open, name, at, timeout), self._calls)
+
+        return Opening(begin())
 
     async def write(
         self,
@@ -203,34 +192,45 @@ class Files(_Collection[FileEntry]):
         timeout: float | None = None,
     ) -> int:
         """Replaces a file atomically. The content may also be an asynchronous file object or iterable."""
-        write = functools.partial(
-            self._plain.write, name, size=size, if_revision=if_revision, lock=lock, note=note, timeout=timeout
-        )
+        use_loop()
+        closed = self._plain._connection.transport.closed
         if isinstance(content, File):
-            content = content._file
-        if not is_asynchronous(content):
-            return await self._calls.run(lambda: write(cast("_files.Content", content)))
-        async with AsyncSource(content, size, self._plain._connection.transport.closed) as parts:
+            # The download is read within the turn of this call.
+            download = content._require_open()
+            source = source_of(download, 0 if download.is_empty and size is None else size, closed)
+        else:
+            source = source_of(content, size, closed)
             # The source may itself wait for a call of this client, so this call is outside the limit.
-            return await in_thread(lambda: write(parts, size=size or 0))
+            if is_asynchronous(content):
+                return await self._plain._write(name, source, if_revision, lock, note, timeout)
+        return await self._calls.run(self._plain._write, name, source, if_revision, lock, note, timeout)
 
 
 class File:
     """An open file. ``async for`` yields its content in parts of 64 KiB."""
 
-    def __init__(self, file: io.BufferedReader, calls: Calls) -> None:
-        self._file, self._calls = file, calls
+    def __init__(self, download: Download, calls: Calls) -> None:
+        self._download: Download | None = download
+        self._calls, self._readers = calls, Gate(1)
 
     async def read(self, size: int = -1) -> bytes:
+        use_loop()
         try:
-            return await self._calls.run(lambda: self._file.read(size))
+            with Turn(self._readers) as turn:
+                await turn.wait()
+                return await self._calls.run(self._require_open().read, size)
         except asyncio.CancelledError:
             # A later read would skip the bytes of this one.
-            self._file.raw.close()
+            self._download = None
             raise
 
     async def close(self) -> None:
-        await closing(self._file.close)
+        self._download = None
+
+    def _require_open(self) -> Download:
+        if self._download is None:
+            raise ValueError("read of closed file")
+        return self._download
 
     async def __aiter__(self) -> AsyncIterator[bytes]:
         while part := await self.read(BLOCK_BYTES):
@@ -244,26 +244,34 @@ class File:
 
 
 class Watch(Generic[E]):
-    """Holds a thread and a socket only while a task waits in it. Canceling that wait closes the watch."""
+    """Holds a socket only while a task waits in it. Canceling that wait closes the watch."""
 
-    def __init__(self, watch: _watch.Watch[E]) -> None:
-        self._watch: _watch.Watch[E] = watch
+    def __init__(self, feed: _watch.Feed[E]) -> None:
+        self._feed: _watch.Feed[E] = feed
+        self._is_waiting = False
 
     def __aiter__(self) -> Watch[E]:
         return self
 
     async def __anext__(self) -> Change[E]:
-        def wait() -> Change[E] | None:
-            with on_cancel(self._watch.close):
-                return next(self._watch, None)
-
-        change = await in_thread(wait, discard=lambda _: self._watch.close())
+        if self._is_waiting:
+            raise ValueError("another task is waiting in this watch")
+        use_loop()
+        self._is_waiting = True
+        try:
+            change = await self._feed.next()
+        except BaseException as error:
+            if not isinstance(error, DeadlineError):
+                self._feed.closed.set()
+            raise
+        finally:
+            self._is_waiting = False
         if change is None:
             raise StopAsyncIteration
         return change
 
     async def aclose(self) -> None:
-        self._watch.close()
+        self._feed.closed.set()
 
     async def __aenter__(self) -> Watch[E]:
         return self
@@ -274,7 +282,8 @@ class Watch(Generic[E]):
 
 class _Renewed(Generic[_Held]):
     def __init__(self, held: _Held, releases: Calls | None) -> None:
-        self._held, self._releases = held, releases or Calls()
+        self._held: _Held = held
+        self._releases = releases or Calls()
 
     @property
     def is_held(self) -> bool:
@@ -282,47 +291,21 @@ class _Renewed(Generic[_Held]):
 
     async def wait_lost(self, timeout: float | None = None) -> bool:
         """Waits until it is lost or released, or the client is closed. Returns False after the timeout."""
-        return await wait_for(self._held._ended, self._held._limit_of_wait(timeout)) or not self.is_held
+        use_loop()
+        return await coroutine_of(_lease.Renewed.wait_lost)(self._held, timeout)
 
     async def __aenter__(self: _Self) -> _Self:
         self._held.__enter__()
         return self
 
     async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        if not self.is_held:
-            return
-        revoked = self._held._revoke_in_background()
-        # As after Ctrl-C, a canceled task does not wait through an outage.
-        is_canceled = kind in (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt)
-        try:
-            await wait_for(revoked, _lease.BRIEF_SECONDS if is_canceled else self._held._exit_seconds)
-        except asyncio.CancelledError:
-            await wait_for(revoked, _lease.BRIEF_SECONDS)
-            raise
-        if not is_canceled:
-            self._held._linger(revoked)
+        use_loop()
+        is_interrupted = kind in (asyncio.CancelledError, GeneratorExit, KeyboardInterrupt)
+        await self._held._leave(is_interrupted, self._releases.turn())
 
-    async def _release(self, release: Callable[[float], bool], timeout: float | None) -> bool:
-        """If the call cannot begin, the keeper revokes the lease instead."""
-        try:
-            with self._releases.turn() as turn:
-                left = await wait_for_turn(turn, self._held._connection.seconds_of(timeout))
-                was_held = await shielded(lambda: release(left))
-                turn.arrive()
-                return was_held
-        except DeadlineError as error:
-            if self.is_held:
-                self._held._revoke_in_background()
-                error.may_have_applied = True
-            raise
-        except asyncio.CancelledError:
-            await self.__aexit__(asyncio.CancelledError)
-            raise
-        except RuntimeError:
-            if not self.is_held:
-                raise
-            await self.__aexit__(None)
-            return True
+    async def _release(self, timeout: float | None) -> bool:
+        use_loop()
+        return await self._held._release(timeout, self._releases.turn())
 
 
 class Lease(_Renewed[_lease.Lease]):
@@ -333,7 +316,7 @@ class Lease(_Renewed[_lease.Lease]):
         self.id = lease.id
 
     async def revoke(self, *, timeout: float | None = None) -> bool:
-        return await self._release(lambda left: self._held.revoke(timeout=left), timeout)
+        return await self._release(timeout)
 
 
 class Lock(_Renewed[_lock.Lock]):
@@ -344,4 +327,4 @@ class Lock(_Renewed[_lock.Lock]):
         self.name, self.revision, self.fence = lock.name, lock.revision, lock.fence
 
     async def release(self, *, timeout: float | None = None) -> bool:
-        return await self._release(lambda left: self._held.release(timeout=left), timeout)
+        return await self._release(timeout)

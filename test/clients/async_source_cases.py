@@ -124,8 +124,10 @@ async def test_reads_the_output_of_a_process_and_small_parts_in_blocks():
 
     script = "import sys; sys.stdout.buffer.write(b'x' * 750_000 + b'1\\n' * 200_000)"
     process = await asyncio.create_subprocess_exec(sys.executable, "-c", script, stdout=subprocess.PIPE)
-    loop = asyncio.get_running_loop()
-    with mock.patch.object(loop, "call_soon_threadsafe", wraps=loop.call_soon_threadsafe) as step:
+    read = surfstore._async_source.AsyncSource._read_block
+    with mock.patch(
+        "surfstore._async_source.AsyncSource._read_block", autospec=True, side_effect=read
+    ) as step:
         await stores(process.stdout, b"x" * 750_000 + b"1\n" * 200_000)
         await stores(lines(), LARGE)
     assert step.call_count < 200 and await process.wait() == 0
@@ -176,12 +178,15 @@ async def test_a_canceled_write_closes_a_generator_that_holds_a_lock():
             while True:
                 yield LARGE
 
-    source, uploading, canceled = locked(), threading.Event(), threading.Event()
-    with mock.patch("surfstore._blocks.Blocks._put_all", lambda *_: (uploading.set(), canceled.wait())):
+    async def stall(*_):
+        uploading.set()
+        await asyncio.Future()
+
+    source, uploading = locked(), asyncio.Event()
+    with mock.patch("surfstore._blocks.Upload._put_all", stall):
         task = asyncio.create_task(client.files.write("async", source))
-        await until(uploading.is_set)
+        await uploading.wait()
         await cancel(task)
-        canceled.set()
     assert source.ag_frame is None or source.ag_running
     await (await client.lock("of-async-generator")).release()
 
@@ -224,6 +229,18 @@ async def test_a_canceled_write_leaves_a_blocking_pipe_free():
         assert await failure(asyncio.to_thread(os.write, writing, b"more")) is BrokenPipeError
         with subprocess.Popen(["seq", "100000"], stdout=subprocess.PIPE, text=mode == "r") as process:
             await stores(process.stdout, b"".join(b"%d\n" % each for each in range(1, 100_001)))
+
+
+async def test_a_blocking_generator_stays_in_one_thread_beside_the_loop():
+    loop, seen = asyncio.get_running_loop(), set()
+
+    def parts():
+        for _ in range(3):
+            seen.add(threading.current_thread())
+            yield asyncio.run_coroutine_threadsafe(asyncio.sleep(0.1, LARGE), loop).result()
+
+    await stores(parts(), LARGE * 3)
+    assert len(seen) == 1
 
 
 def test_ctrl_c_ends_a_write_from_standard_input_cleanly():

@@ -82,7 +82,7 @@ def test_a_full_block_store_prevents_the_move_of_a_file_with_permissions():
     client.files.write("full/.surfattributes", "\ufeff600 - - private\n644 - - public\n")
     full = surfstore.RefusedError()
     full.code = "blockStoreFull"
-    with mock.patch("surfstore._blocks.Blocks._put", side_effect=full):
+    with mock.patch("surfstore._blocks.Upload._put", side_effect=full):
         raises(surfstore.RefusedError, client.files.move, "full/private", "full/a")
         raises(surfstore.RefusedError, client.files.move, "full/public", "full/b")
     assert [each.name for each in client.files.list("full/")] == ["full/private", "full/public"]

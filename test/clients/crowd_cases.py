@@ -14,27 +14,32 @@ import time
 from unittest import mock
 
 import surfstore
-from support import cancel, failure, raises, threads, until
+from support import cancel, failure, raises, silent_server, threads, until
 from surfstore import aio
+from surfstore._driver import driver, run
 
 CROWD = 1000
 
 
 class Watched:
-    """Counts a client's requests and the threads of the process. ``before`` can delay or fail a request."""
+    """Counts a client's requests and the threads of the process.
+
+    ``before`` can delay or fail a request, and ``detour`` sends it to another address.
+    """
 
     def __init__(self, **options):
         self.plain = surfstore.connect(**options)
         self.client, self.requests, self.threads = aio.Client(self.plain), collections.Counter(), 0
-        self.before = lambda _request: None
+        self.before = self.detour = None
         transport = self.plain._connection.transport
         send = transport.send
 
-        def counting(server, request, *rest):
+        async def counting(server, request, *rest):
             self.requests[request.split(" ")[1]] += 1
             self.threads = max(self.threads, threading.active_count())
-            self.before(request.split(" ")[1])
-            return send(server, request, *rest)
+            if before := self.before:
+                await driver.get().call(lambda: before(request.split(" ")[1]))
+            return await send(self.detour or server, request, *rest)
 
         transport.send = counting
 
@@ -88,6 +93,84 @@ async def test_renews_a_crowd_of_locks_together():
     assert all(await asyncio.gather(*(lock.release() for lock in locks))) and all(await waits)
     assert watched.threads <= 100, watched.threads
     await until(lambda: not names("many-") and not threads())
+
+
+async def test_takes_and_releases_a_free_lock_with_three_writes_and_one_read():
+    watched = Watched()
+    await watched.client.keys.delete("free")
+    watched.requests.clear()
+    assert watched.plain.lock("free", ttl=3600).release()
+    async with watched.client.lock("free", ttl=3600) as lock:
+        assert names("free") == [each["key"] for each in lock.fence]
+    assert watched.requests == dict.fromkeys(["/leases/grant", "/feed", "/transactions", "/leases/revoke"], 2)
+    assert names("free") == []
+
+
+async def test_yields_a_lock_to_a_contender_that_has_queued_between_its_listing_and_its_transaction():
+    def queue_first(path):
+        if path == "/transactions":
+            watched.before = None
+            other.keys.set(f"overtaken/{int(lease.id):x}", "", lease=lease)
+
+    watched, other = Watched(), surfstore.connect()
+    lease, watched.before = other.lease(3600), queue_first
+    wait = asyncio.create_task(watched.client.lock("overtaken"))
+    # The listing, its verification, and two requests that follow the predecessor.
+    await watched.more("/feed", 4)
+    assert not wait.done() and other.keys.entry("overtaken") is None and len(names("overtaken/")) == 2
+    revision = other.keys.set("overtaken", "first", if_revision=0, lease=lease)
+    lease.revoke()
+    assert (await wait).revision > revision
+
+
+def test_keeps_a_free_lock_after_an_unrelated_write_between_its_listing_and_its_transaction():
+    watched, other = Watched(), surfstore.connect()
+    watched.before = lambda path: path == "/transactions" and other.keys.set("elsewhere", "")
+    assert watched.plain.lock("verified", ttl=3600, timeout=0).release()
+    assert (watched.requests["/feed"], watched.requests["/transactions"]) == (2, 1)
+
+
+def test_reports_at_its_release_that_the_key_of_a_lock_was_replaced():
+    client = surfstore.connect()
+    lock = client.lock("replaced", ttl=3600)
+    client.keys.set("replaced", "other")
+    assert not lock.release() and names("replaced") == ["replaced"]
+
+
+async def test_starts_no_thread_for_a_call_under_asyncio():
+    # The lookup of a name would take a thread.
+    port = surfstore.connect()._connection._servers[0].port
+    client, content = aio.connect(f"127.0.0.1:{port}"), os.urandom(2_000_000)
+
+    async def parts():
+        yield content
+
+    async def use(name):
+        async with client.lock("unthreaded") as lock, client.lease(60) as lease:
+            await client.keys.set(name, "v", lock=lock, lease=lease)
+            assert await client.keys.get(name) == "v" and await client.keys.watch(name).__anext__()
+            assert [each async for each in client.keys.list(name)]
+        assert await (await client.lock(name)).release()
+        await client.files.write(name, content)
+        await client.files.write(name, parts())
+        await client.files.write(name, await client.files.open(name))
+        assert await client.files.read(name) == content
+
+    # This lease keeps the client's threads for renewals running.
+    await client.lease(3600)
+    with mock.patch.object(threading.Thread, "start", side_effect=AssertionError) as start:
+        await asyncio.gather(*(use(f"unthreaded-{each}") for each in range(4)))
+        await client.close()
+    start.assert_not_called()
+
+
+async def test_renews_a_lock_beside_a_blocked_loop():
+    watched = Watched()
+    async with watched.client.lock("blocked", ttl=3) as lock:
+        while watched.requests["/leases/renew-many"] < 8:
+            assert lock.is_held
+            time.sleep(0.01)
+        await watched.client.keys.set("fenced", "", lock=lock)
 
 
 async def test_gives_up_a_place_in_the_queue_of_the_client():
@@ -175,7 +258,7 @@ def test_keeps_no_lock_that_it_cannot_renew():
 async def test_renews_beside_a_blocked_on_lost_and_an_unanswered_renewal():
     watched, blocked, for_ever = Watched(), threading.Event(), threading.Event().wait
     lost = watched.plain.lease(3, on_lost=lambda: blocked.set() or for_ever())
-    surfstore.connect()._connection.write("/leases/revoke", {"id": lost.id}, None)
+    run(surfstore.connect()._connection.write("/leases/revoke", {"id": lost.id}, None))
     watched.plain.lock("dropped", ttl=3)
     await until(blocked.is_set)
     hangs = [for_ever]
@@ -243,14 +326,15 @@ async def test_keeps_a_lock_whose_keys_cannot_be_read():
 
 
 async def test_leaves_a_block_within_the_timeout_of_the_client_in_an_outage():
-    watched, recovered = Watched(), threading.Event()
+    watched = Watched()
     lock, other = watched.plain.lock("outage-1", ttl=3600), await watched.client.lock("outage-2", ttl=3600)
-    watched.before, watched.plain._connection.timeout = lambda _: recovered.wait(), 0.1
+    [watched.detour] = surfstore.connect(silent_server()[0])._connection._servers
+    watched.plain._connection.timeout = 0.1
     with lock:
         pass
     async with other:
         pass
-    recovered.set()
+    watched.detour = None
     await until(lambda: not names("outage-"))
 
 

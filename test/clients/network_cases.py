@@ -12,6 +12,7 @@ from unittest import mock
 
 import surfstore
 from support import raises, serve
+from surfstore import aio
 
 BLOCK = b"x" * 25
 #: One answer that suits every call.
@@ -130,6 +131,59 @@ def test_a_write_is_in_doubt_if_its_answer_ends_early():
 
         client = surfstore.connect(server("/transactions", cut), timeout=1)
         assert raises(surfstore.Error, client.keys.set, "k", "v").may_have_applied
+
+
+def raw_server(*parts, closes=False):
+    """Answers each read with these bytes. Also returns the connections of those reads."""
+    sockets = set()
+
+    def answer(request):
+        sockets.add(request.connection)
+        request.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for part in parts:
+            request.wfile.write(part)
+        request.close_connection = closes
+
+    return server("/records", answer), sockets
+
+
+def test_reads_each_form_of_answer_that_a_proxy_may_send():
+    length = b"Content-Length: %d\r\n\r\n%s" % (len(RESULT), RESULT)
+    chunks = b"A;x=y\r\n%s\r\n%x\r\n%s\r\n0\r\n" % (RESULT[:10], len(RESULT) - 10, RESULT[10:])
+    for answer, stays_open in {
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: Chunked\r\n\r\n" + chunks + b"Trailer: 1\r\n\r\n": True,
+        b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 200\r\nX-Content-Length: 1\r\n" + length: True,
+        b"HTTP/1.1 200 OK\n" + length.replace(b"\r", b""): True,
+        b"HTTP/1.1 200 OK\r\nconnection: Close\r\n" + length: False,
+        b"HTTP/1.0 200 OK\r\n\r\n" + RESULT: False,
+    }.items():
+        for parts in ([answer], [bytes([each]) for each in answer]):
+            address, sockets = raw_server(*parts, closes=not stays_open)
+            client = surfstore.connect(address)
+            with mock.patch.object(client._connection, "pause", side_effect=AssertionError(answer)):
+                assert [client.keys.get("k") for _ in range(3)] == ["v"] * 3
+            # The discovery of the members may take the first connection.
+            assert (len(sockets) < 3) == stays_open, answer
+
+
+def test_says_what_is_wrong_with_an_answer():
+    for answer, reason in {
+        b"SSH-2.0-OpenSSH\r\n": "not HTTP",
+        b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n{}": "incomplete",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n": "incomplete",
+        b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\n{}\r\n0\r\n\r\n": "invalid chunk",
+        b"HTTP/1.1 200 OK\r\nX: " + b"x" * 300_000: "too long",
+    }.items():
+        client = surfstore.connect(raw_server(answer, closes=True)[0])
+        with mock.patch.object(client._connection, "_log_retry", side_effect=surfstore.Error) as log_retry:
+            raises(surfstore.Error, client.keys.get, "k")
+        assert reason in str(log_retry.call_args.args[1]), answer[:80]
+
+
+async def test_a_frozen_server_leaves_time_for_the_others_under_asyncio():
+    with socket.create_server(("127.0.0.1", 0)) as frozen:
+        addresses = [f"127.0.0.1:{frozen.getsockname()[1]}", server(), server()]
+        assert await aio.connect(addresses, timeout=3).keys.get("k") == "v"
 
 
 def test_a_lease_outlasts_an_address_that_is_silent_for_half_of_its_time_to_live():

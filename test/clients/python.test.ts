@@ -11,6 +11,7 @@ import {
   temporaryFile,
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
+import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 import { connect } from '../../src/client/index.js';
 import { addressOf, readClusterFile } from '../../src/config/clusterFile.js';
@@ -46,6 +47,32 @@ describe('the Python client', function () {
         await until('the warning', () => /retrying .*no TLS/.test(program.stderr), LONG_TIMEOUT_MS);
         await program.kill();
       }
+    });
+
+    it('moves large values and files over TLS, with and without asyncio, and checks the certificate', async () => {
+      const cluster = await Cluster.prepare(1, [], { inProcess: true });
+      const secrets = new ClusterSecrets(cluster);
+      const token = newToken();
+      await secrets.certs();
+      secrets.copyTo(0, [`peer ${newToken()}`, `write ${token}`]);
+      await cluster.startServer(0, secrets.flagsOf(0));
+      const script = `
+import asyncio, surfstore.aio
+settings, value, content = dict(ca=sys.argv[1], token=sys.argv[2]), "é" * 200_000, os.urandom(3_000_000)
+plain, client = surfstore.connect(**settings), surfstore.aio.connect(**settings)
+async def main():
+    plain.keys.set("k", value), plain.files.write("f", content)
+    print(await client.keys.get("k") == value, await client.files.read("f") == content)
+    waiting = asyncio.create_task(client.keys.watch("quiet").__anext__())
+    await client.keys.set("k", value + "!"), await client.files.write("f", content[::-1])
+    print(plain.keys.get("k") == value + "!", plain.files.read("f") == content[::-1])
+    await client.close()
+    distrusting = surfstore.aio.connect("https://" + os.environ["SURFSTORE_CLUSTER"])
+    print(*(type(each).__name__ for each in await asyncio.gather(waiting, distrusting.keys.get("k"), return_exceptions=True)))
+asyncio.run(main())`;
+      expect(await python(script, cluster.addresses[0], secrets.ca, token).output()).to.equal(
+        'True True\nTrue True\nStopAsyncIteration DeniedError',
+      );
     });
 
     it('counts exactly from threads and forked processes that share a client', async () => {
@@ -112,8 +139,8 @@ print(lost.wait())`);
       const output = await run(`
 transport, losses = client._connection.transport, [1]
 send = transport.send
-def lossy(server, request, *rest):
-    answer = send(server, request, *rest)
+async def lossy(server, request, *rest):
+    answer = await send(server, request, *rest)
     if request == "POST /transactions" and losses[0] > 0:
         losses[0] -= 1
         raise ConnectionResetError()
@@ -203,18 +230,20 @@ client.keys.set("failover", "answered")`,
 
     addCases('network_cases');
 
-    for (const call of [
-      'keys.get("k")',
-      'lock("k")',
-      'files._blocks_of(surfstore.FileEntry("f", 1, 1, ["0" * 64]), 1e6).__next__()',
-    ])
+    for (const call of ['keys.get("k")', 'lock("k")', 'files.read("f")'])
       it(`ends ${call.split('(')[0]} on Ctrl-C while the server is silent`, async () => {
         const server = createServer((socket) =>
           socket.on('error', () => undefined).once('data', () => program.signal('SIGINT')),
         );
         await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
         atEnd(() => server.close());
-        const script = `import signal; signal.signal(2, signal.default_int_handler); surfstore.connect(timeout=1e6).${call}`;
+        // The file has two blocks, for which the call waits in further threads. Only one of them is asked for.
+        const script = `
+import signal; signal.signal(2, signal.default_int_handler)
+async def entry(*_): return surfstore.FileEntry("f", 1, 1, ["0" * 64, "1" * 64])
+async def get(download, key, get=surfstore._blocks.Download._get): return key[0] == "0" and await get(download, key)
+surfstore.Files._read_entry, surfstore._blocks.Download._get = entry, get
+surfstore.connect(timeout=1e6).${call}`;
         const program = python(script, `127.0.0.1:${(server.address() as AddressInfo).port}`);
         await within(program.closed, LONG_TIMEOUT_MS, 'the exit');
         expect(program.stderr).to.match(/KeyboardInterrupt\n$/);

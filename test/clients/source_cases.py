@@ -117,7 +117,7 @@ def conflict(source):
 
 def outage(source):
     """The cluster is lost after the first MiB has been read."""
-    with mock.patch("surfstore._blocks.Blocks._stored", side_effect=surfstore.DeadlineError):
+    with mock.patch("surfstore._blocks.Upload._stored", side_effect=surfstore.DeadlineError):
         raises(surfstore.DeadlineError, client.files.write, "source", source)
 
 

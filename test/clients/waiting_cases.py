@@ -3,13 +3,13 @@
 import asyncio
 import gc
 import inspect
+import itertools
 import math
 import multiprocessing
 import pickle
+import select
 import signal
-import socket
 import threading
-import time
 import weakref
 from unittest import mock
 
@@ -104,10 +104,9 @@ def test_does_not_poll_while_a_watch_with_a_timeout_is_quiet():
     address = str(surfstore.connect()._connection._servers[0])
     watch = surfstore.connect([address, silent_server()[0]]).keys.watch("quiet/", progress=True, timeout=1)
     next(watch)
-    settimeout, waits = socket.socket.settimeout, []
-    with mock.patch.object(socket.socket, "settimeout", lambda *args: waits.append(0) or settimeout(*args)):
+    with mock.patch("select.poll", wraps=select.poll) as poll:
         raises(surfstore.DeadlineError, next, watch)
-    assert len(waits) < 15
+    assert 0 < poll.call_count < 15
 
 
 async def test_ends_the_call_of_a_canceled_task():
@@ -118,7 +117,7 @@ async def test_ends_the_call_of_a_canceled_task():
         task = asyncio.create_task(call)
         await until(lambda: requests)
         await cancel(task)
-        await until(lambda: not requests and not threads())
+        await until(lambda: not requests and not threads() and len(asyncio.all_tasks()) == 1)
     assert [change async for change in watch] == []
 
 
@@ -128,19 +127,81 @@ async def test_leaves_the_queue_of_a_lock_when_the_task_is_canceled():
         waits = [asyncio.create_task(each) for each in (client.lock("queue", ttl=3600), lock.wait_lost())]
         await until(lambda: len(list(plain.keys.list("queue/"))) == 2)
         await asyncio.gather(*map(cancel, waits))
-        await until(lambda: len(list(plain.keys.list("queue/"))) == 1 and not threads("surfstore call"))
+        await until(lambda: len(list(plain.keys.list("queue/"))) == 1)
     assert list(plain.keys.list("queue")) == []
 
 
-async def test_releases_a_lock_that_arrives_as_the_task_is_canceled():
-    plain, task = surfstore.connect(), asyncio.create_task(aio.connect().lock("late", ttl=3600))
-    await asyncio.sleep(0)
-    # The loop is blocked, so the task cannot take the result.
-    while threads("surfstore call"):
-        time.sleep(0.01)
-    assert plain.keys.entry("late") is not None
-    await cancel(task)
-    await until(lambda: not list(plain.keys.list("late")) and not threads())
+async def test_leaves_no_lock_held_wherever_the_task_is_canceled():
+    plain, client = surfstore.connect(), aio.connect()
+    transport = client._plain._connection.transport
+    send = transport.send
+
+    async def cancel_if_due():
+        if threading.current_thread() is threading.main_thread() and next(countdown) == 0:
+            task.cancel()
+            await asyncio.sleep(0)
+
+    async def canceling(*request):
+        await cancel_if_due()
+        answer = await send(*request)
+        await cancel_if_due()
+        return answer
+
+    async def block():
+        async with client.lock("late", ttl=3600):
+            pass
+
+    async def release():
+        await (await client.lock("late", ttl=3600)).release()
+
+    await block()
+    transport.send = canceling
+    # Before and after each of the four requests.
+    for use, position in itertools.product((block, release), range(8)):
+        countdown, task = itertools.count(position, -1), asyncio.create_task(use())
+        assert await failure(task) is asyncio.CancelledError
+        await until(lambda: not list(plain.keys.list("late")) and not threads())
+
+
+async def test_releases_the_place_of_a_waiter_whose_loop_was_closed():
+    def abandon():
+        loop = asyncio.new_event_loop()
+        loop.set_exception_handler(lambda *_: None)
+        task = loop.create_task(aio.connect().lock("abandoned", ttl=3600))
+        loop.run_until_complete(until(lambda: len(list(plain.keys.list("abandoned/"))) == 2))
+        loop.close()
+        assert not task.done()
+
+    plain = surfstore.connect()
+    with plain.lock("abandoned"):
+        await asyncio.to_thread(abandon)
+        gc.collect()
+        await until(lambda: len(list(plain.keys.list("abandoned/"))) == 1)
+
+
+async def test_lets_the_functions_of_the_token_and_of_update_block_beside_the_loop():
+    def through_loop(result):
+        return asyncio.run_coroutine_threadsafe(asyncio.sleep(0, result), loop).result()
+
+    loop, client = asyncio.get_running_loop(), aio.connect(token=lambda: through_loop(""))
+    assert await client.keys.update("beside", lambda _: through_loop("v")) == "v"
+
+
+def test_keeps_the_two_kinds_of_call_apart_when_one_runs_inside_the_other():
+    async def inner():
+        await failure(asyncio.wait_for(aio.connect(silent_server()[0], timeout=math.inf).keys.get("k"), 0.1))
+        watches.append(plain.keys.watch("nested", progress=True))
+        return next(watches[0]).type
+
+    plain, watches = surfstore.connect(), []
+    plain.keys.update("nested", lambda _: asyncio.run(inner()))
+    assert next(watches[0]).entry.text == "progress"
+
+
+async def test_works_on_a_loop_that_cannot_watch_sockets():
+    loop = asyncio.get_running_loop()
+    loop.add_reader = loop.add_writer = mock.Mock(side_effect=NotImplementedError)
+    assert await aio.connect().keys.get("unwatched") is None
 
 
 async def test_answers_many_calls_beside_many_waiting_watches():
