@@ -9,7 +9,7 @@ import { gradescopeResults } from './output/gradescope.js';
 import { gradeJunit } from './output/junit.js';
 import { gradeMarkdown } from './output/markdown.js';
 import { gradePage } from './output/page.js';
-import { resultOf, startFailureOf, type GradeResult } from './result.js';
+import { isFull, resultOf, startFailureOf, type GradeResult } from './result.js';
 import { Scorecard } from './scorecard.js';
 import { scriptFileOf, scriptText } from './script/script.js';
 import { runBuild, type Build } from './subject/build.js';
@@ -190,7 +190,7 @@ async function bestRun(options: GradingOptions, bestOf: number, listener: Gradin
     const optionalMs = steering?.hasProvedFailure === false ? steering.durationMs : 0;
     longestMs = Math.max(longestMs, durationMs - optionalMs);
     runs.push({ best: outcome, seed });
-    if (score.points >= score.pointsMax || options.interrupted.aborted) break;
+    if (isFull(score) || options.interrupted.aborted) break;
   }
   return { ...chooseBest(runs), seeds: runs.map(({ best, seed }) => summarizeRun(best, seed)) };
 }

@@ -17,6 +17,7 @@ import { addGradeFlags, BUILD_LIMIT_MS, checkIds, idsOfPart, type GradeFlags } f
 import { gradeOne } from './gradeOne.js';
 import { readInputFile } from './inputFile.js';
 import { Terminal } from './output/terminal.js';
+import { isFull } from './result.js';
 import { assignments } from './assertions/assignments.js';
 import { defaultRubric, omittedCapsText, readRubric, rubricText } from './rubric.js';
 import { rerunOffline } from './offline.js';
@@ -146,9 +147,9 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   );
   terminal.onResult(result, files);
   // A run that ends during the steered scenarios has all its points, but has not earned them yet.
-  const isFull = result.points >= result.pointsMax && result.endedEarly === null;
+  const hasPassed = isFull(result) && result.endedEarly === null;
   if (result.rows.every(({ status }) => status === 'notReached')) process.exitCode = EXIT.nothing;
-  else process.exitCode = isFull ? EXIT.full : EXIT.less;
+  else process.exitCode = hasPassed ? EXIT.full : EXIT.less;
 }
 
 function commandOf(given: readonly string[]): string {

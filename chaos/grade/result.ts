@@ -4,7 +4,7 @@ import { counted, listed } from '../../src/util/format.js';
 import type { ScenarioCounts } from './gradingRun.js';
 import type { GradingOutcome } from './runGrading.js';
 import type { AssignmentName } from './assertions/assertion.js';
-import { NO_TIME_LEFT, NOT_ASKED, STALL_REMARK, isStallRemark } from './scorecard.js';
+import { NO_TIME_FOR_NETWORK, NO_TIME_LEFT, NOT_ASKED, STALL_REMARK, isStallRemark } from './scorecard.js';
 import type { AssertionResult, Row, Score } from './score.js';
 import { FLUSH_HINT, isErrorLine } from './subject/serverLog.js';
 
@@ -115,7 +115,7 @@ export function wasGraded({ seeds }: GradeResult): boolean {
 export function doubtOf({ endedEarly, rows }: GradeResult): string | undefined {
   const reasons = [
     endedEarly ?? undefined,
-    rows.some(({ summary }) => summary === NO_TIME_LEFT) ? NO_TIME_LEFT : undefined,
+    ...[NO_TIME_LEFT, NO_TIME_FOR_NETWORK].filter((text) => rows.some(({ summary }) => summary === text)),
     rows.some(({ remarks }) => remarks.some(isStallRemark)) ? STALL_REMARK : undefined,
   ].filter((reason) => reason !== undefined);
   return reasons.length === 0 ? undefined : reasons.join(' ');
@@ -231,11 +231,18 @@ export function rulesOf(result: AssertionResult): string[] {
 }
 
 /** Whether the points mean something. They do not if `--only` has left out some of the assertions of a part. */
-export function hasScore({ rows }: GradeResult): boolean {
+export function hasScore({ rows }: Pick<Score, 'rows'>): boolean {
   const leftOut = rows.filter(({ summary }) => summary === NOT_ASKED);
   return rows.every(
     (row) => leftOut.includes(row) || leftOut.every(({ assertion }) => assertion.part !== row.assertion.part),
   );
+}
+
+/** Whether the servers have earned all points. Where there are none to earn, every assertion that was asked for must hold. */
+export function isFull(score: Pick<Score, 'rows' | 'points' | 'pointsMax'>): boolean {
+  const { rows, points, pointsMax } = score;
+  if (hasScore(score) && pointsMax > 0) return points >= pointsMax;
+  return rows.every(({ status }) => status === 'pass' || status === 'notMeasured');
 }
 
 /** Says that the points are not a score, if only some assertions were tried; undefined otherwise. */

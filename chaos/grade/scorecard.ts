@@ -18,6 +18,9 @@ export const STALL_REMARK = 'The machine stalled for a while: grade again when i
 const OLD_STALL_REMARK = 'The machine let nobody run for a while: grade again when it has less to do.';
 /** The summary of assertions whose step was not started. */
 export const NO_TIME_LEFT = 'Too little of the budget was left for the part with many clients.';
+/** The summary of the network scenarios if they count, and none of them has fitted. */
+export const NO_TIME_FOR_NETWORK =
+  'No time was left for the network faults: grade again with a larger --budget.';
 
 /** A line may quote a server, whose text can have any length. */
 const LINE_CHARS_MAX = 2_000;

@@ -6,7 +6,7 @@ import { UsageError } from '../../flags.js';
 import { MachineError } from '../../prerequisites.js';
 import type { GradingListener, GradingOptions } from '../gradingRun.js';
 import { gradeOne, ungraded } from '../gradeOne.js';
-import { doubtOf, startFailureOf, wasGraded, type GradeResult } from '../result.js';
+import { doubtOf, isFull, startFailureOf, wasGraded, type GradeResult } from '../result.js';
 import type { Build } from '../subject/build.js';
 import { requireNoListener } from '../subject/ports.js';
 import { SubmissionFolder } from '../subject/submissionFolder.js';
@@ -89,9 +89,7 @@ export async function gradeCourse(
   if (neverStarted !== '') write(neverStarted + course.setupWarning);
   write(`\n${[join(out, 'index.html'), join(out, 'overview.csv')].join('\n')}\n`);
   write(warningsText(results, submissions.length, archives));
-  return (
-    results.length === submissions.length && results.every(({ points, pointsMax }) => points >= pointsMax)
-  );
+  return results.length === submissions.length && results.every(isFull);
 }
 
 /** Whatever goes wrong with one submission affects only that submission's grade. */

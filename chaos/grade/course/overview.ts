@@ -6,6 +6,7 @@ import { gradeStyles } from '../output/styles.js';
 import {
   doubtOf,
   hasScore,
+  isFull,
   pointsText,
   startFailureOf,
   statusWords,
@@ -66,7 +67,7 @@ function figures(results: readonly GradeResult[]): Markup | undefined {
   const mean = scores.reduce((sum, points) => sum + points, 0) / Math.max(1, scores.length);
   const middle = (scores.length - 1) / 2;
   const median = ((scores[Math.floor(middle)] ?? 0) + (scores[Math.ceil(middle)] ?? 0)) / 2;
-  const full = results.filter(({ points, pointsMax }) => points >= pointsMax).length;
+  const full = results.filter(isFull).length;
   return markup`<p class="tally">Of ${pointsText(most)} points: mean ${pointsText(mean)}, median ${pointsText(median)}, lowest ${pointsText(scores[0] ?? 0)}, highest ${pointsText(scores.at(-1) ?? 0)}; full score ${full} of ${results.length}.</p>`;
 }
 

@@ -1,3 +1,4 @@
+import { listed } from '../../../src/util/format.js';
 import {
   costText,
   hasScore,
@@ -42,16 +43,32 @@ export function gradescopeResults(result: GradeResult): GradescopeResults {
   const { points, pointsMax, durationMs, rows } = result;
   const isScored = hasScore(result);
   const headline = triedText(result) ?? `${pointsText(points)} of ${pointsText(pointsMax)} points.`;
+  const asked = rows.filter(({ summary }) => summary !== NOT_ASKED);
+  const omitted = asked.filter((row) => isUntestedWithoutPoints(row, result));
   return {
     score: isScored ? points : 0,
     execution_time: Math.round(durationMs / 1_000),
-    output: [headline, ...notesOf(result)].join('\n'),
+    output: [headline, ...notesOf(result), ...omissionNotes(omitted)].join('\n'),
     output_format: 'text',
     visibility: 'visible',
-    tests: rows
-      .filter(({ summary }) => summary !== NOT_ASKED)
+    tests: asked
+      .filter((row) => !omitted.includes(row))
       .map((row) => ({ ...testOf(row, result), ...(!isScored && { score: 0, max_score: 0 }) })),
   };
+}
+
+/** Gradescope shows every test as passed or failed, and such an assertion has done neither. */
+function isUntestedWithoutPoints({ assertion, status }: Row, { parts }: GradeResult): boolean {
+  const hasPoints = parts.some(({ id, pointsMax }) => id === assertion.part && pointsMax > 0);
+  return !hasPoints && (status === 'notReached' || status === 'notMeasured');
+}
+
+/** One line for each reason. */
+function omissionNotes(omitted: readonly Row[]): string[] {
+  return [...new Set(omitted.map(({ summary }) => summary))].map((reason) => {
+    const ids = omitted.filter(({ summary }) => summary === reason).map(({ assertion }) => assertion.id);
+    return `Not tested, and worth no points: ${listed(ids)}. ${reason}`;
+  });
 }
 
 function testOf(row: Row, result: GradeResult): GradescopeTest {

@@ -9,6 +9,7 @@ import {
   durationText,
   failuresByCost,
   hasScore,
+  isFull,
   isRepetition,
   notesOf,
   pointsText,
@@ -55,11 +56,10 @@ ${parts.map((part) => partTable(part, rows))}
 
 function head(result: GradeResult): Markup {
   const { name, points, pointsMax, rows, parts, start, startedAt, allowance } = result;
-  const full = points >= pointsMax;
   const count = (status: Status): number => rows.filter((row) => row.status === status).length;
   const machine =
     allowance === 1 ? 'time limits as in the assignment' : `slow or busy: all time limits × ${allowance}`;
-  return markup`<header class="score ${full ? 'pass' : 'fail'}">
+  return markup`<header class="score ${isFull(result) ? 'pass' : 'fail'}">
 <p class="points">${hasScore(result) ? markup`<strong>${pointsText(points)}</strong> <span>of ${pointsText(pointsMax)}</span>` : markup`<span>no score</span>`}</p>
 <div><h1>${name}</h1>
 <p class="bars">${hasScore(result) ? parts.map(bar) : undefined}</p>

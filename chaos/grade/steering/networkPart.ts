@@ -1,5 +1,5 @@
 import type { GradingRun, SteeringOutcome } from '../gradingRun.js';
-import type { Finding } from '../scorecard.js';
+import { NO_TIME_FOR_NETWORK, type Finding } from '../scorecard.js';
 import { RpcHarness } from '../steps/rpcHarness.js';
 import { provedIf, type Harness, type Step } from '../steps/step.js';
 import { Excerpt } from '../timeline/excerpt.js';
@@ -20,7 +20,8 @@ interface ScenarioHarness extends Harness {
 
 /**
  * Plays the scenarios with cut links and late messages, each with servers of its own. A scenario that the servers do not
- * follow, or for which there is no time, is not measured.
+ * follow, or for which there is no time, is not measured. But a part that counts must not drop out of the total for lack of
+ * time, since a grade book would take its points as lost without any warning.
  *
  * @param latestEnd by `performance.now()`
  * @param blocker an assertion without which no scenario can be steered, if it has not passed
@@ -37,14 +38,17 @@ export async function playNetworkPart(
   const endsAt = Math.min(latestEnd, performance.now() + limitMs);
   const failed = blocker ?? PREREQUISITES.find((id) => run.card.statusOf(id) === 'fail');
   const wanted = networkScenarios.filter(({ assertionId }) => !run.card.hasResult(assertionId));
+  const isNothingMeasured = (): boolean =>
+    wanted.every(({ assertionId }) => !['pass', 'fail'].includes(run.card.statusOf(assertionId) ?? ''));
   for (const scenario of wanted) {
     const ids = [scenario.assertionId];
     if (failed !== undefined) run.notReached(ids, untestedText(failed), failed);
-    else if (endsAt - performance.now() < SCENARIO_MS) run.notMeasured(ids, unmeasuredText(OUT_OF_TIME));
-    else
+    else if (endsAt - performance.now() >= SCENARIO_MS)
       await run.withHarness(prepare(run, scenario), (harness) =>
         run.perform(stepOf(scenario, run, endsAt), harness),
       );
+    else if (counts && isNothingMeasured()) run.notReached(ids, NO_TIME_FOR_NETWORK);
+    else run.notMeasured(ids, unmeasuredText(OUT_OF_TIME));
   }
   const statuses = counts ? wanted.map(({ assertionId }) => run.card.statusOf(assertionId)) : [];
   return {

@@ -40,7 +40,7 @@ const isQuick = process.argv.includes('--quick');
 const parallel = Number(optionOf('--parallel') ?? 1);
 const runs = Number(optionOf('--runs') ?? 1);
 const spinning = Number(optionOf('--spin') ?? 0);
-const budget = optionOf('--budget') ?? '4m';
+const budget = optionOf('--budget') ?? '6m';
 const seed = Number(optionOf('--seed') ?? 1);
 const sample = new Prng(seed).shuffle(mistakes).slice(0, Number(optionOf('--mistakes') ?? 0));
 const named = [...process.argv.slice(2).filter((word) => !/^(--|\d)/.test(word)), ...sample];

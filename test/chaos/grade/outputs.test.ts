@@ -10,7 +10,7 @@ import { gradeMarkdown } from '../../../chaos/grade/output/markdown.js';
 import { gradePage } from '../../../chaos/grade/output/page.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
-import { failuresByCost } from '../../../chaos/grade/result.js';
+import { failuresByCost, isFull } from '../../../chaos/grade/result.js';
 import { NO_TIME_LEFT, NOT_ASKED, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
 import { Excerpt } from '../../../chaos/grade/timeline/excerpt.js';
 import { GRADER, Timeline } from '../../../chaos/grade/timeline/timeline.js';
@@ -68,6 +68,29 @@ describe('grade: outputs', () => {
         'number',
         'visibility',
       ]);
+  });
+
+  it('Gradescope lists an assertion without points as a test only if it was tested', () => {
+    const blocked = { status: 'notReached', summary: 'This needs a leader.' } as const;
+    const { tests, output } = gradescopeResults(
+      sampleGrade('a', {
+        stable: blocked,
+        'cut-off-read': blocked,
+        'late-votes': blocked,
+        'old-answer': { status: 'notMeasured', summary: 'There was no time.' },
+        'higher-term': { status: 'fail' },
+      }),
+    );
+    const failed = tests.filter(({ status }) => status === 'failed');
+    expect(failed.map(({ tags }) => tags[1])).to.deep.equal(['stable', 'higher-term']);
+    expect(tests).to.have.length(assertions.length - 3);
+    expect(output)
+      .to.contain('worth no points: cut-off-read and late-votes. This needs a leader.')
+      .and.contain('worth no points: old-answer. There was no time.');
+  });
+
+  it('a failure in a part without points leaves a score full', () => {
+    expect(isFull(sampleGrade('a', { 'higher-term': { status: 'fail' } }))).to.equal(true);
   });
 
   it('the JUnit XML counts an assertion that was not reached as failed', () => {
@@ -270,6 +293,25 @@ describe('grade: outputs', () => {
       ])
         expect(text).to.contain('no score');
     });
+
+    for (const asked of [
+      ['higher-term'],
+      ['higher-term', 'starts'],
+      assertions.filter(({ part }) => part === 'network').map(({ id }) => id),
+    ])
+      it(`succeeds only if all of ${asked.join()} hold, although some earn no points`, () => {
+        const leftOut = assertions.filter(({ id }) => !asked.includes(id));
+        for (const status of ['pass', 'fail', 'notReached'] as const) {
+          const result = sampleGrade('a', {
+            ...Object.fromEntries(
+              leftOut.map(({ id }) => [id, { status: 'notMeasured', summary: NOT_ASKED }]),
+            ),
+            'higher-term': { status },
+          });
+          expect(isFull(result)).to.equal(status === 'pass');
+          expect(gradePage(result)).to.contain(`class="score ${status === 'pass' ? 'pass' : 'fail'}"`);
+        }
+      });
 
     it('has the score of a part that it has checked in full', () => {
       const result = gradeWithout(({ part }) => part !== 'election');
