@@ -81,7 +81,9 @@ describe('grade --build', function () {
       '--start',
       `${probe}; exit {port}`,
     );
-    expect(read(cwd, 'logs/build.log')).to.equal(read(cwd, 'logs/one-client/server0.log'));
+    // If the machine stalls, the grader starts the failed server again, which prints its line again.
+    const lines = new Set(read(cwd, 'logs/one-client/server0.log').split(/^/m));
+    expect([...lines]).to.deep.equal([read(cwd, 'logs/build.log')]);
     expect(existsSync(join(cwd, 'one', 'made'))).to.equal(false);
   });
 

@@ -309,6 +309,7 @@ describe('the exercises, played to their ends in Chromium', function () {
       for (const [screen, { text }] of tour.steps.entries()) {
         await page.locator('.progress', { hasText: `Step ${screen + 1} of` }).waitFor();
         expect(await shown()).to.deep.equal([Number(screen >= 4), Number(screen >= 5), 0]);
+        expect(await page.getByRole('slider').count(), 'a way to leave the moment of a screen').to.equal(0);
         if (way === 'touch' && screen % 10 === 0) expect(await axeProblems(page)).to.deep.equal([]);
         const choice = /then (.*)\.$/.exec(text)?.[1];
         if (choice === undefined) await reader.press(`▶ ${text}`);
