@@ -62,7 +62,7 @@ function head(result: GradeResult): Markup {
   return markup`<header class="score ${isFull(result) ? 'pass' : 'fail'}">
 <p class="points">${hasScore(result) ? markup`<strong>${pointsText(points)}</strong> <span>of ${pointsText(pointsMax)}</span>` : markup`<span>no score</span>`}</p>
 <div><h1>${name}</h1>
-<p class="bars">${hasScore(result) ? parts.map(bar) : undefined}</p>
+<p class="bars">${hasScore(result) ? parts.filter((part) => part.pointsMax > 0).map(bar) : undefined}</p>
 <p class="tally">${counted(count('pass'), 'assertion')} passed, ${count('fail')} failed, ${count('notReached')} not reached${count('notMeasured') > 0 ? `, ${count('notMeasured')} not measured` : ''}.</p>
 ${[...notesOf(result), triedText(result)].map((note) => (note === undefined ? undefined : markup`<p class="note">${note}</p>`))}</div>
 </header>
