@@ -1,3 +1,4 @@
+import { assignments } from '../assertions/assignments.js';
 import { doubtOf, hasScore, pointsText, statusWords, triedText } from '../result.js';
 import { assertionsIn, partsIn, pointsOf, statusOf } from './overview.js';
 import type { CourseResult } from './students.js';
@@ -29,7 +30,7 @@ export function spreadsheetCsv(results: readonly CourseResult[]): string {
 /** One column per assertion, and one line per submission, or per student if they are known, as a grade book needs it. */
 function csvOf(results: readonly CourseResult[], guard: (text: string) => string): string {
   const assertions = assertionsIn(results);
-  const parts = partsIn(results);
+  const parts = partsIn(results).filter(({ id }) => results.some((result) => hasPoints(result, id)));
   const hasStudents = results.some(({ students }) => students !== undefined);
   const head = [
     'submission',
@@ -56,6 +57,14 @@ function csvOf(results: readonly CourseResult[], guard: (text: string) => string
     return people.map((person) => [...[name, ...person].map(textCell), ...cells]);
   });
   return [head, ...lines].map((cells) => `${cells.join(',')}\n`).join('');
+}
+
+/** A part that has points by default keeps its column in a run that has not checked it. */
+function hasPoints({ assignment, parts }: CourseResult, partId: string): boolean {
+  return (
+    assignments[assignment].parts.some(({ id, points }) => id === partId && points > 0) ||
+    parts.some(({ id, pointsMax }) => id === partId && pointsMax > 0)
+  );
 }
 
 /** Where the separator is a semicolon, a new cell begins after each one. */

@@ -46,10 +46,19 @@ export function titleOf({ name, students = [] }: Pick<CourseResult, 'name' | 'st
   return names.length === 0 ? name : names.join(', ');
 }
 
-/** Every value stays text, so that a student number keeps its leading zeros. */
+/**
+ * Every value stays text, so that a student number keeps its leading zeros. Ruby writes an alias for each repeated object,
+ * so their number grows with the class.
+ */
 function parseMetadata(text: string): unknown {
   try {
-    return parse(text, { schema: 'failsafe', mapAsMap: true, uniqueKeys: false, logLevel: 'error' });
+    return parse(text, {
+      schema: 'failsafe',
+      mapAsMap: true,
+      uniqueKeys: false,
+      maxAliasCount: -1,
+      logLevel: 'error',
+    });
   } catch {
     return undefined;
   }

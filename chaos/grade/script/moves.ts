@@ -1,4 +1,5 @@
 // Turns a part of a timeline into Python statements, which call the functions of runtime.ts.
+import { majorityOf } from '../../../src/raft/config.js';
 import { pythonText } from '../subject/reply.js';
 import { faultsIn, leaderChanges, type Excerpt, type Period } from '../timeline/excerpt.js';
 import { conditionsAt, type Fault, type TimedCall, type Timeline } from '../timeline/timeline.js';
@@ -38,8 +39,12 @@ export function statementsOf(
   const { timeline } = excerpt;
   const isInside = ({ sentAt }: TimedCall): boolean => sentAt >= period.from && sentAt <= period.to;
   const calls = selectCalls(timeline.calls.filter(isInside), expected);
+  const { faults, size } = timeline;
+  // A script looks for a leader only among the servers that are up, so it would wait in vain for a crashed one.
+  const isElected = ({ server, sentAt, answer }: TimedCall): boolean =>
+    answer?.leads === true && conditionsAt(sentAt, faults, size)[server] === 'up';
   const elections = leaderChanges(timeline).filter(
-    (poll) => isInside(poll) && poll.answer?.leads === true && !expected.has(poll.id),
+    (poll) => isInside(poll) && isElected(poll) && !expected.has(poll.id),
   );
   const others = faultMoves(groupFaults(faultsIn(timeline, period), calls), elections);
   const starts = [...others.map(({ at }) => at), ...calls.map(({ sentAt }) => sentAt)];
@@ -55,6 +60,7 @@ function setUp(timeline: Timeline, from: number, calls: readonly TimedCall[]): s
     return servers.length === 0 ? [] : [`${name}(${servers.join(', ')})`];
   };
   const leader = timeline.calls.findLast(({ sentAt, answer }) => sentAt < from && answer?.leads === true);
+  const canElect = conditions.filter((each) => each !== 'not running').length >= majorityOf(timeline.size);
   const files = new Set(calls.map(fileOf));
   const updates = timeline.calls.filter(
     (call) =>
@@ -65,7 +71,7 @@ function setUp(timeline: Timeline, from: number, calls: readonly TimedCall[]): s
   );
   return [
     ...forAll('start', 'up', 'crashed', 'paused'),
-    ...(leader === undefined || conditions[leader.server] === 'not running'
+    ...(leader === undefined || !canElect || conditions[leader.server] === 'not running'
       ? []
       : [
           `elect(${leader.server})`,

@@ -136,6 +136,8 @@ def start(*servers):
         words.update(port=ports[own], ports=",".join(map(str, ports)), peer=addresses.pop(own), peers=" ".join(addresses))
         line = re.sub(r"\{(\w+)\}", lambda found: str(words.get(found[1], found[0])), START)
         with open(f"{home}.log", "a") as log:
+            if log.tell() > 0:
+                print("\n[a new process begins here]", file=log, flush=True)
             processes[own] = subprocess.Popen(line, shell=True, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
         end = monotonic() + 15
         while not listens(ports[own]):

@@ -3,7 +3,7 @@ import { rules } from '../history/rules.js';
 import { asTruth, asVersion, replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
 import { checkCatchUp, deposeLeader } from './formerLeader.js';
-import { RoleChecks, roleIds } from './roles.js';
+import { failWithoutSuccessor, RoleChecks, roleIds } from './roles.js';
 import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
 import {
@@ -191,12 +191,16 @@ export const leaderCrash: Step = {
     const isCrashed = (await checks.crashes(CRASHED_LEADER)) === undefined;
     const next = await harness.leader((id) => id !== old.id);
     if (next === undefined) {
-      results.fail(
-        'next-leader',
+      failWithoutSuccessor(
+        harness,
+        results,
         `The leader, server ${old.id}, was crashed; no other server became the leader within ${limitText(harness)}.`,
       );
       await old.call('restore');
-      throw new StepEnded('No new leader was elected after the leader was crashed.', 'next-leader');
+      throw new StepEnded(
+        `No other server became the leader after server ${old.id} was crashed.`,
+        'next-leader',
+      );
     }
     if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file, written);
     else

@@ -3,6 +3,7 @@
 import { MISSING_VERSION } from '../../calls/answers.js';
 import { OWN_CALL_MS } from '../../calls/server.js';
 import { listed } from '../../../src/util/format.js';
+import { findDenial } from '../history/crashedAnswers.js';
 import { rules } from '../history/rules.js';
 import { asTruth, asVersion, replyText, type Reply } from '../subject/reply.js';
 import { MISSING_FILE, type Subject } from '../subject/subject.js';
@@ -18,6 +19,17 @@ export const roleIds = [
   'crashed-refuses',
   'restored-answers',
 ] as const;
+
+/** Fails `next-leader`. A crashed server that has acted as if it were up in this check is named first, as the cause. */
+export function failWithoutSuccessor({ cluster }: RpcHarness, results: StepResults, problem: string): void {
+  const denial = findDenial(cluster.timeline, cluster.timeline.checkStarts.at(-1));
+  if (denial === undefined) {
+    results.fail('next-leader', problem);
+    return;
+  }
+  results.recordProofs();
+  results.fail('next-leader', `${denial.summary} ${problem}`, { mayFollowFrom: 'crash-state' });
+}
 
 /** Checks one server. */
 export class RoleChecks {

@@ -3,6 +3,7 @@ import { majorityOf } from '../../../src/raft/config.js';
 import { listed } from '../../../src/util/format.js';
 import { updatesIn } from '../history/answers.js';
 import { CallHistory } from '../history/callHistory.js';
+import { findDenialProofs } from '../history/crashedAnswers.js';
 import { excerptOf } from '../history/evidence.js';
 import { findEarlyAnswer, findProofs } from '../history/proofs.js';
 import type { Proof } from '../scorecard.js';
@@ -130,12 +131,13 @@ export class RpcHarness {
   }
 
   findProofs(): Proof[] {
-    return this.history.histories
+    const onFiles = this.history.histories
       .flatMap((calls) => [...findProofs(calls), ...findEarlyAnswer(calls, this.subjects.length)])
-      .map(([id, { summary, evidence, rules }]) => {
+      .map(([id, { summary, evidence, rules }]): Proof => {
         const excerpt = excerptOf(evidence, this.cluster.timeline);
         return [id, { status: 'fail', summary, details: excerpt.lines(), excerpt, rules, provedBy: 'calls' }];
       });
+    return [...onFiles, ...findDenialProofs(this.cluster.timeline)];
   }
 
   /** Those of these servers that claim to be the leader. */

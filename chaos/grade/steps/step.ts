@@ -6,6 +6,7 @@ import { STALL_REMARK, type Finding, type Proof, type Scorecard } from '../score
 import { RuledOut, StepEnded, type RpcHarness } from './rpcHarness.js';
 import type { Subject } from '../subject/subject.js';
 import { isFromLog, type SubjectCluster } from '../subject/subjectCluster.js';
+import type { TimedCall } from '../timeline/timeline.js';
 
 const ERRORS_MAX = 6;
 const ATTEMPTS_MAX = 3;
@@ -41,7 +42,7 @@ export interface RetryPolicy {
   onRepeat(stallMs: number, lostMs: number): void;
 }
 
-interface FailureKind extends Pick<Finding, 'isSafe' | 'rules' | 'provedBy'> {
+interface FailureKind extends Pick<Finding, 'isSafe' | 'rules' | 'provedBy' | 'mayFollowFrom'> {
   /** The replies that are wrong, or that contradict each other. Their calls are marked in the excerpt. */
   readonly cites?: readonly (object | undefined)[];
 }
@@ -159,8 +160,12 @@ export class StepResults {
 
   private evidence(cites: FailureKind['cites'] = []): Pick<Finding, 'details' | 'excerpt'> {
     const { cluster } = this.harness;
+    const isOnlyElection = this.card.rubric.assignment.assertions.every(
+      ({ id, part }) => part === 'election' || this.card.statusOf(id) === 'notMeasured',
+    );
     const excerpt = cluster.trace.excerpt(
       cites.flatMap((reply) => (reply && cluster.timeline.callOf(reply)) ?? []),
+      (call) => !(isOnlyElection && isRefusedFileCall(call)),
     );
     const notes = cluster.trace.takeNotes();
     // If no server started or became leader, the notes already have the end of a server's log.
@@ -170,6 +175,11 @@ export class StepResults {
       excerpt,
     };
   }
+}
+
+/** Such a fault says nothing about elections, since a server need not have files yet. A call that hangs may block them. */
+function isRefusedFileCall({ request, answer }: TimedCall): boolean {
+  return ['updatefile', 'getfileinfomap'].includes(request?.method ?? '') && answer?.reply?.kind === 'fault';
 }
 
 function isFailure({ status }: Finding): boolean {

@@ -3,7 +3,7 @@ import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
 import { replyText, updateSays } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
-import { RoleChecks, roleIds } from './roles.js';
+import { failWithoutSuccessor, RoleChecks, roleIds } from './roles.js';
 import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { showsLoss, unacknowledged, type Step } from './step.js';
@@ -22,11 +22,19 @@ export const succession: Step = {
     await Promise.all(
       harness.subjects.map((subject) => subject.awaitVersion(file, 1, LATE_MS * harness.allowance)),
     );
-    const crashed = await crashLeaders(harness, first, (problem) => results.fail('next-leader', problem));
-    if (crashed === undefined) {
+    const crashed = await crashLeaders(harness, first);
+    const left = harness.subjects.filter(({ id }) => !crashed.includes(id));
+    if (left.length >= harness.majority) {
+      const last = crashed.at(-1) ?? first.id;
+      const up = `${left.length} of ${harness.subjects.length} servers were up`;
+      failWithoutSuccessor(
+        harness,
+        results,
+        `The leader, server ${last}, was crashed; ${up}, and none of them became the leader within ${limitText(harness)}.`,
+      );
       results.notReached(
         ['no-majority-no-leader'],
-        'There was no leader to be crashed before the majority was gone.',
+        `This needs leader after leader to be crashed until the majority is gone, and server ${last} had no successor while ${up}.`,
         'next-leader',
       );
     } else {
@@ -34,7 +42,6 @@ export const succession: Step = {
         'next-leader',
         `Each of ${crashed.length - 1} crashed leaders had a successor within ${limitText(harness)}.`,
       );
-      const left = harness.subjects.filter(({ id }) => !crashed.includes(id));
       const leader = await harness.anyLeaderWithin(left, NO_LEADER_MS);
       const up = `${left.length} of ${harness.subjects.length} servers are up`;
       results.check(
@@ -73,12 +80,8 @@ export const succession: Step = {
   },
 };
 
-/** @returns the servers that are crashed then; undefined when one of them had no successor */
-async function crashLeaders(
-  harness: RpcHarness,
-  first: Subject,
-  onMissing: (problem: string) => void,
-): Promise<number[] | undefined> {
+/** Crashes leaders until the majority is gone, or one of them has no successor, and returns them. */
+async function crashLeaders(harness: RpcHarness, first: Subject): Promise<number[]> {
   const crashed: number[] = [];
   let leader = first;
   for (;;) {
@@ -86,12 +89,7 @@ async function crashLeaders(
     crashed.push(leader.id);
     if (crashed.length > harness.subjects.length - harness.majority) return crashed;
     const next = await harness.leader((id) => !crashed.includes(id));
-    if (next === undefined) {
-      onMissing(
-        `The leader, server ${leader.id}, was crashed; ${harness.subjects.length - crashed.length} of ${harness.subjects.length} servers were up, and none of them became the leader within ${limitText(harness)}.`,
-      );
-      return undefined;
-    }
+    if (next === undefined) return crashed;
     leader = next.leader;
   }
 }

@@ -1,4 +1,4 @@
-import { closeSync, fstatSync, openSync, readSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, closeSync, fstatSync, openSync, readSync, statSync, writeFileSync } from 'node:fs';
 import { stripVTControlCharacters } from 'node:util';
 
 const MIB = 1_048_576;
@@ -9,6 +9,7 @@ const LAST_WORDS = 5;
 /** A course has hundreds of logs, and they share one disk. */
 export const KEPT_BYTES_MAX = 16 * MIB;
 const NEWLINE = 10;
+const RESTART_LINE = '[surfstore grade: a new process begins here]';
 
 /** The line that web servers write for each request: `127.0.0.1 - - [...] "POST /RPC2 HTTP/1.1" 200 -`. */
 const ACCESS_LINE = /"[A-Z]+ \S+ HTTP\/[\d.]+" \d{3}\b/;
@@ -78,6 +79,11 @@ export class ServerLog {
     return lines.slice(-LAST_WORDS).filter(isErrorLine).map(plain);
   }
 
+  /** Separates the output of the next process from that of earlier ones. The marker is never quoted as a server's line. */
+  markStart(): void {
+    if (this.size > 0) appendFileSync(this.file, `\n${RESTART_LINE}\n`);
+  }
+
   /** Keeps only the beginning and the end of a log that is too large. No process may still be writing to it. */
   shorten(): void {
     const { size } = this;
@@ -95,7 +101,7 @@ export class ServerLog {
     return text
       .split('\n')
       .map((line) => line.slice(0, LINE_LENGTH_MAX).trimEnd())
-      .filter((line) => line !== '');
+      .filter((line) => line !== '' && line !== RESTART_LINE);
   }
 
   private read(position: number, length: number): Buffer {

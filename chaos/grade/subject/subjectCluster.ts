@@ -122,6 +122,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
       peerPorts: this.routes[server] ?? this.peerPorts,
       dir: home,
     });
+    this.log(server).markStart();
     const started = SubjectProcess.start(line, { cwd, home, confinement, logFile: this.log(server).file });
     if (!started.wasSpawned)
       throw new MachineError(`the system could not start a process for server ${server} in ${cwd}`);

@@ -43,8 +43,12 @@ export class Trace {
    * The latest calls of this check; undefined if no server has been called yet.
    *
    * @param cited the calls that the failure rests on, which are marked
+   * @param isRelevant whether a call that is not cited is shown
    */
-  excerpt(cited: readonly TimedCall[]): Excerpt | undefined {
+  excerpt(
+    cited: readonly TimedCall[],
+    isRelevant: (call: TimedCall) => boolean = () => true,
+  ): Excerpt | undefined {
     const { timeline } = this;
     const since = timeline.checkStarts.at(-1) ?? timeline.origin;
     if (timeline.calls.length === 0) return undefined;
@@ -53,9 +57,11 @@ export class Trace {
       client === GRADER && answer ? answer.at : performance.now(),
     );
     const to = ends.length === 0 ? performance.now() : Math.max(...ends);
-    const own = timeline.calls.filter(
-      ({ kind, client, sentAt }) => kind === 'call' && client === GRADER && sentAt >= since && sentAt <= to,
-    );
+    const own = timeline.calls
+      .filter(isRelevant)
+      .filter(
+        ({ kind, client, sentAt }) => kind === 'call' && client === GRADER && sentAt >= since && sentAt <= to,
+      );
     const firstCited = Math.min(...cited.map(({ id }) => id));
     const earlier = cited.length === 0 ? 0 : own.filter(({ id }) => id < firstCited).length - EARLIER_CALLS;
     const skipped = Math.max(0, own.length - CALLS_MAX, earlier);

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { Agent, createServer, request } from 'node:http';
+import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import { AddressTranslator } from '../../../chaos/grade/network/addressTranslator.js';
@@ -128,6 +129,51 @@ describe('grade: the network between two servers', () => {
     expect(await call(0, 'next')).to.be.oneOf(['ECONNRESET', 'EPIPE']);
     expect(received).to.deep.equal(['held']);
   });
+
+  /** Sends these bytes, closes its own half of the connection, and returns all that comes back. */
+  const sendRaw = (bytes: string): Promise<string> =>
+    text(connect({ host: '127.0.0.1', port: routes[0]?.[1] ?? 0, allowHalfOpen: true }).end(bytes));
+
+  const awaitNoConnection = (): Promise<true | undefined> =>
+    until(5_000, () => Promise.resolve(network.links[0]?.connections.size === 0 || undefined), 5);
+
+  it('delivers a held answer to a caller that has closed its half of the connection', async () => {
+    network.hold('answers', route);
+    const answer = sendRaw('POST / HTTP/1.0\r\nContent-Length: 4\r\n\r\nhalf');
+    await until(5_000, () => Promise.resolve(network.links[0]?.hasHeld === true || undefined), 5);
+    network.deliver(route);
+    expect(await answer).to.match(/half$/);
+    expect(await awaitNoConnection()).to.equal(true);
+  });
+
+  it('forwards and repeats a chunked request that expects 100 Continue', async () => {
+    const from = performance.now();
+    const head = 'POST / HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n';
+    expect(await sendRaw(`${head}2\r\nin\r\n5\r\nparts\r\n0\r\n\r\n`)).to.match(/ 100 [^]* 200 [^]*inparts/);
+    await network.repeat(route, { from, to: performance.now() });
+    expect(received).to.deep.equal(['inparts', 'inparts']);
+  });
+
+  for (const direction of ['requests', 'answers'] as const) {
+    it(`keeps no connection whose caller gave up while ${direction} were held`, async () => {
+      network.hold(direction, route);
+      const answer = call(0, 'given up');
+      await awaitHeld();
+      agent.destroy();
+      await answer;
+      network.heal();
+      expect(await awaitNoConnection()).to.equal(true);
+    });
+
+    it(`ends the calls whose ${direction} are held when it closes`, async () => {
+      network.hold(direction, route);
+      const answer = call(0, 'held');
+      await awaitHeld();
+      for (const link of network.links) link.close();
+      expect(await answer).to.equal('ECONNRESET');
+      expect(await awaitNoConnection()).to.equal(true);
+    });
+  }
 
   it('repeats the requests of a period', async () => {
     await call(0, 'earlier');

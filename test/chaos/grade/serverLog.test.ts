@@ -45,6 +45,16 @@ describe('grade: the log of a server', () => {
     expect(readFileSync(log.file, 'utf8')).to.match(/^first\n[^]*bytes are left out here[^]*two\n$/);
   });
 
+  it('separates the output of two processes by a line that is not quoted', () => {
+    const log = logWith('');
+    for (const output of ['term 7', 'term 1']) {
+      log.markStart();
+      appendFileSync(log.file, output);
+    }
+    expect(readFileSync(log.file, 'utf8')).to.match(/^term 7\n\[.*new process.*\]\nterm 1$/);
+    expect(log.lastWords()).to.deep.equal(['term 7', 'term 1']);
+  });
+
   it('has nothing to say before the server was started', () => {
     expect(new ServerLog(join(folderWith({}), 'log')).lastWords()).to.deep.equal([]);
   });

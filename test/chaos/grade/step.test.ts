@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { RpcFault } from '../../../chaos/calls/outcome.js';
+import { findDenialProofs } from '../../../chaos/grade/history/crashedAnswers.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
 import { chooseBest } from '../../../chaos/grade/gradeOne.js';
 import type { GradingOutcome } from '../../../chaos/grade/runGrading.js';
@@ -6,12 +8,14 @@ import { GradingRun, type GradingOptions } from '../../../chaos/grade/gradingRun
 import { StallWatch } from '../../../chaos/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
-import { Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';
+import { NOT_ASKED, Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';
 import { judgeChecks } from '../../../chaos/grade/steps/manyClients.js';
 import type { RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
 import { otherLeader } from '../../../chaos/grade/steps/starts.js';
 import { performStep, type RetryPolicy, type Step, type Harness } from '../../../chaos/grade/steps/step.js';
-import { Timeline } from '../../../chaos/grade/timeline/timeline.js';
+import { succession } from '../../../chaos/grade/steps/succession.js';
+import { recordCall } from '../../../chaos/grade/subject/rpcCalls.js';
+import { GRADER, Timeline } from '../../../chaos/grade/timeline/timeline.js';
 import { Trace } from '../../../chaos/grade/timeline/trace.js';
 
 /** A cluster whose servers use this many processors. */
@@ -178,6 +182,60 @@ describe('grade: a step that fails', () => {
     const { card, events } = await perform([{ stable: false }], { stallMs: [400], hasTime: false });
     expect(events).to.deep.equal(['performed']);
     expect(card.statusOf('stable')).to.equal('fail');
+  });
+});
+
+describe('grade: a leader without a successor', () => {
+  /** Three servers without files, of which only server 0 ever leads. */
+  async function grade({ leadsWhileCrashed = false, isOnlyElection = false }): Promise<Scorecard> {
+    const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
+    for (const { id, part } of assignments.surfstore.assertions)
+      if (isOnlyElection && part !== 'election')
+        card.record(id, { status: 'notMeasured', summary: NOT_ASKED, details: [], remarks: [] });
+    const cluster = clusterUsing(0);
+    const ask = (server: number, method: string, outcome: Promise<unknown>) =>
+      recordCall(cluster.timeline, { client: GRADER, server, method, params: [], isPoll: false }, outcome)
+        .reply;
+    const subjects = [0, 1, 2].map((id) => ({
+      id,
+      call: (method: string) => ask(id, method, Promise.resolve(true)),
+      update: () => ask(id, 'updatefile', Promise.reject(new RpcFault(1, 'NotImplementedError'))),
+      awaitVersion: () => Promise.resolve(false),
+    }));
+    const harness = {
+      ...{ cluster, subjects, majority: 2, allowance: 1 },
+      settle: () => Promise.resolve(subjects[0]),
+      newFile: () => 'file',
+      leader: async () => void (await ask(0, 'isLeader', Promise.resolve(leadsWhileCrashed))),
+      findProofs: () => findDenialProofs(cluster.timeline),
+    };
+    const never = { stalledSince: () => 0, hasTime: () => false, onRepeat: () => undefined };
+    await performStep(succession, harness as unknown as RpcHarness, card, never);
+    return card;
+  }
+
+  it('is named as the reason why the majority was not crashed', async () => {
+    const card = await grade({});
+    expect(rowOf(card, 'no-majority-no-leader').summary).to.contain(
+      'server 0 had no successor while 2 of 3 servers were up',
+    );
+    expect(rowOf(card, 'next-leader')).to.include({ status: 'fail' }).and.not.have.property('mayFollowFrom');
+  });
+
+  it('is named as the cause if it claims to lead while it is crashed', async () => {
+    const card = await grade({ leadsWhileCrashed: true });
+    const { summary, mayFollowFrom } = rowOf(card, 'next-leader');
+    expect([card.statusOf('crash-state'), mayFollowFrom]).to.deep.equal(['fail', 'crash-state']);
+    expect(summary).to.match(/^Server 0 was crashed and not restored, and isLeader\(\) gave True\./);
+  });
+
+  it('has no refused update as evidence if only elections are checked', async () => {
+    const evidence = async (isOnlyElection: boolean): Promise<string> =>
+      rowOf(await grade({ isOnlyElection }), 'next-leader').details.join();
+    expect(await evidence(false)).to.contain('NotImplementedError');
+    expect(await evidence(true))
+      .to.contain('crash server 0')
+      .and.not.contain('NotImplementedError');
   });
 });
 

@@ -50,6 +50,15 @@ describe("grade: Gradescope's export", () => {
       ]);
     });
 
+  it('may refer to one anchor from every submission of a large class', () => {
+    const others = Array.from(
+      { length: 300 },
+      (_, number) => `submission_9${number}:\n  :submitters: []\n  :zone: *1\n`,
+    );
+    const zone = '  :zone: &1 !ruby/object:ActiveSupport::TimeZone\n    name: Etc/UTC\n';
+    expect(resultsOf(METADATA + zone + others.join(''))[0]?.students).to.have.length(2);
+  });
+
   it('gives the overview the names, as text', () => {
     expect(overviewPage(resultsOf(METADATA)))
       .to.contain('href="submission_101/report.html">Zoë &lt;Example&gt;, =Second, Student</a>')

@@ -5,6 +5,7 @@ import { gzipSync } from 'node:zlib';
 import { diagramFigure } from '../../../chaos/grade/output/diagram.js';
 import { gradescopeResults } from '../../../chaos/grade/output/gradescope.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { findDenialProofs } from '../../../chaos/grade/history/crashedAnswers.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
 import { Scorecard, type Finding } from '../../../chaos/grade/scorecard.js';
 import { scriptOf } from '../../../chaos/grade/script/script.js';
@@ -380,6 +381,108 @@ describe('grade: the timeline', () => {
       '"update"',
       'crash(2, 0)',
     ]);
+  });
+
+  describe('a crashed server that claims to lead', () => {
+    const value = { kind: 'value', value: true, ms: 1 } as const;
+    let recording: Recording;
+    const poll = (server: number): TimedCall => recording.send(server, 'isLeader', 'statePoll');
+    const claim = (): TimedCall => recording.answer(poll(0), 'True');
+    const failures = (): string[] =>
+      findDenialProofs(recording.timeline).map(([id, { summary }]) => `${id}: ${summary}`);
+    const stepsOf = (excerpt: Excerpt | undefined): readonly string[] => {
+      const script = excerpt && scriptOf(excerpt);
+      return script !== undefined && 'steps' in script ? script.steps : [];
+    };
+    beforeEach(() => {
+      recording = new Recording();
+    });
+
+    it('fails crash-state, however often it was restored before', () => {
+      recording.hook('restore', 0);
+      recording.hook('crash', 0);
+      recording.hook('restore', 1);
+      recording.answer(poll(0), 'False');
+      claim();
+      expect(failures()).to.deep.equal([
+        'crash-state: Server 0 was crashed and not restored, and isLeader gave True.',
+      ]);
+    });
+
+    it('fails it too if it says that it is not crashed', () => {
+      recording.hook('crash', 0);
+      const reply = { ...value, value: false };
+      const asked = recording.send(0, 'isCrashed', 'statePoll');
+      recording.timeline.end(asked, reply, { text: 'False', isResult: true, reply });
+      expect(failures().join()).to.contain('isCrashed gave False');
+    });
+
+    const races: Record<string, () => void> = {
+      'it was asked before the crash was answered': () => {
+        const crash = recording.send(0, 'crash', 'crash');
+        const asked = poll(0);
+        recording.answer(crash, 'True');
+        recording.answer(asked, 'True');
+      },
+      'the crash has failed': () => {
+        recording.answer(recording.send(0, 'crash', 'crash'), 'a fault', false);
+        claim();
+      },
+      'a restore was sent before its answer': () => {
+        recording.hook('crash', 0);
+        const asked = poll(0);
+        recording.send(0, 'restore', 'restore');
+        recording.answer(asked, 'True');
+      },
+      'an earlier restore was answered only after the crash was sent': () => {
+        const restore = recording.send(0, 'restore', 'restore');
+        recording.hook('crash', 0);
+        recording.answer(restore, 'True');
+        claim();
+      },
+      'an earlier restore was never answered': () => {
+        const reply = { kind: 'silent', text: 'within 1 s', ms: 1 } as const;
+        const restore = recording.send(0, 'restore', 'restore');
+        recording.timeline.end(restore, reply, { text: 'no answer', isResult: false, reply });
+        recording.hook('crash', 0);
+        claim();
+      },
+      'it is a new process': () => {
+        recording.hook('crash', 0);
+        recording.timeline.recordFault(0, 'start');
+        claim();
+      },
+    };
+    for (const [race, play] of Object.entries(races))
+      it(`is not blamed if ${race}`, () => {
+        play();
+        expect(failures()).to.deep.equal([]);
+      });
+
+    it('is not waited for by the script of a missing leader', () => {
+      claim();
+      recording.timeline.checkStarts.push((now += 1));
+      const from = now;
+      recording.hook('crash', 0);
+      claim();
+      now += 5_000;
+      for (const server of [1, 2]) recording.answer(poll(server), 'False');
+      const steps = stepsOf(new Excerpt(recording.timeline, { calls: [], period: { from, to: now } }));
+      expect(steps.filter((step) => !step.startsWith('sleep'))).to.deep.equal([
+        'start(0, 1, 2)',
+        'elect(0)',
+        'crash(0)',
+        'expect_no_leader()',
+      ]);
+    });
+
+    it('nor does a script wait for an election among a minority of the processes', () => {
+      claim();
+      for (const server of [1, 2]) recording.signal('kill', server);
+      recording.timeline.checkStarts.push((now += 1));
+      const steps = stepsOf(recording.excerpt(recording.call(0, 'update', 'True')));
+      expect(steps.map((step) => step.split('(')[0])).to.deep.equal(['start', 'expect']);
+    });
   });
 
   describe('the evidence on Gradescope', () => {
