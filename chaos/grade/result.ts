@@ -249,13 +249,23 @@ export function isFull(score: Pick<Score, 'rows' | 'points' | 'pointsMax'>): boo
 export function triedText({ rows, parts }: GradeResult): string | undefined {
   const tried = rows.filter(({ summary }) => summary !== NOT_ASKED);
   if (tried.length === rows.length) return undefined;
-  const held = tried.filter(({ status }) => status === 'pass').length;
   const part = parts.find(({ id }) =>
     rows.every((row) => (row.assertion.part === id) === tried.includes(row)),
   );
   if (part !== undefined)
-    return `${part.title}: ${pointsText(part.points)} of ${pointsText(part.pointsMax)} points; ${held} of ${tried.length} assertions passed. The other parts were not checked.`;
-  return `${tried.length} of ${rows.length} assertions checked: ${held} passed. For a score, run the grader without --only.`;
+    return `${part.title}: ${pointsText(part.points)} of ${pointsText(part.pointsMax)} points; ${counted(tried.length, 'assertion')}: ${tallyOf(tried)}. The other parts were not checked.`;
+  return `${tried.length} of ${rows.length} assertions checked: ${tallyOf(tried)}. For a score, run the grader without --only.`;
+}
+
+/** For example `3 passed, 1 not measured`. */
+function tallyOf(rows: readonly Row[]): string {
+  const words = { pass: 'passed', fail: 'failed', notReached: 'not reached', notMeasured: 'not measured' };
+  return Object.entries(words)
+    .flatMap(([status, word]) => {
+      const { length } = rows.filter((row) => row.status === status);
+      return length === 0 ? [] : [`${length} ${word}`];
+    })
+    .join(', ');
 }
 
 /** The points of all runs, if there were several, and the losses that were proved in those that do not count. */

@@ -48,7 +48,7 @@ export function gradescopeResults(result: GradeResult): GradescopeResults {
   return {
     score: isScored ? points : 0,
     execution_time: Math.round(durationMs / 1_000),
-    output: [headline, ...notesOf(result), ...omissionNotes(omitted)].join('\n'),
+    output: outputOf([headline, ...notesOf(result), ...omissionNotes(omitted)]),
     output_format: 'text',
     visibility: 'visible',
     tests: asked
@@ -82,12 +82,12 @@ function testOf(row: Row, result: GradeResult): GradescopeTest {
     score: points,
     max_score: pointsMax,
     status: status === 'pass' || status === 'notMeasured' ? 'passed' : 'failed',
-    output: [
+    output: outputOf([
       `${statusWords[status]}: ${summary}`,
       ...(cost === undefined ? [] : [cost]),
       ...remarksOf(row),
       ...evidence,
-    ].join('\n'),
+    ]),
     output_format: 'text',
     visibility: 'visible',
     tags: [assertion.part, assertion.id],
@@ -113,6 +113,14 @@ function evidenceOf(row: Row, result: GradeResult): string[] {
       ? obstacleText(script.obstacle, id)
       : `On your own machine, run-tester.sh --only ${id} writes a diagram, and a Python script that reproduces this failure.`;
   return [...lines, '', repeat];
+}
+
+/** A database may refuse JSON with a NUL, which a server can print, or with half of a character, which shortening can leave. */
+function outputOf(lines: readonly string[]): string {
+  return lines
+    .join('\n')
+    .replaceAll('\0', '\uFFFD')
+    .replace(/\p{Cs}/gu, '\uFFFD');
 }
 
 function numberOf(row: Row, { rows }: GradeResult): string {

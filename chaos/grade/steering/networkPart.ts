@@ -85,8 +85,9 @@ function stepOf(scenario: NetworkScenario, run: GradingRun, endsAt: number): Ste
       });
       const outcome: Violation | string | undefined = await withinTime(played, endsAt - performance.now());
       const allowsStaleReads = run.options.consistency === 'eventual';
-      const [rule, proof] =
-        servers.findProofs().find(([broken]) => !allowsStaleReads || broken !== 'linearizable') ?? [];
+      // A wrong answer of a hook says nothing about the rule of this scenario.
+      const ignored = ['crash-state', ...(allowsStaleReads ? ['linearizable'] : [])];
+      const [rule, proof] = servers.findProofs().find(([broken]) => !ignored.includes(broken)) ?? [];
       // Servers that break this rule without any network fault may do so here for the same reason.
       if (rule !== undefined && run.card.statusOf(rule) === 'fail')
         results.ruleOut([id], untestedText(rule), rule);

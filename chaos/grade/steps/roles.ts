@@ -28,7 +28,7 @@ export function failWithoutSuccessor({ cluster }: RpcHarness, results: StepResul
     return;
   }
   results.recordProofs();
-  results.fail('next-leader', `${denial.summary} ${problem}`, { mayFollowFrom: 'crash-state' });
+  results.fail('next-leader', `${denial.summary} ${problem}`, { cites: [denial.poll] });
 }
 
 /** Checks one server. */

@@ -42,7 +42,7 @@ export interface RetryPolicy {
   onRepeat(stallMs: number, lostMs: number): void;
 }
 
-interface FailureKind extends Pick<Finding, 'isSafe' | 'rules' | 'provedBy' | 'mayFollowFrom'> {
+interface FailureKind extends Pick<Finding, 'isSafe' | 'rules' | 'provedBy'> {
   /** The replies that are wrong, or that contradict each other. Their calls are marked in the excerpt. */
   readonly cites?: readonly (object | undefined)[];
 }

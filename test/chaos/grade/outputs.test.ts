@@ -44,6 +44,12 @@ describe('grade: outputs', () => {
       expect(text).to.contain('Too many threads');
   });
 
+  it("Gradescope's results.json has no NUL and no half of a character", () => {
+    const details = ['server 0 wrote: a\0b 😀 \ud83d'];
+    const json = JSON.stringify(gradescopeResults(sampleGrade('a', { stable: { status: 'fail', details } })));
+    expect(json).to.contain('a\uFFFDb 😀 \uFFFD').and.not.contain('\\u');
+  });
+
   it("Gradescope's results.json has points that add up", () => {
     const results = gradescopeResults(broken);
     expect(results.score).to.equal(broken.points);
@@ -313,6 +319,18 @@ describe('grade: outputs', () => {
         }
       });
 
+    it('keeps the columns of the parts that have points by default, and adds no other', () => {
+      expect(overviewCsv([gradeWithout(({ id }) => id !== 'starts')])).to.match(
+        /^submission,points,max,election,replication,seconds,/,
+      );
+    });
+
+    it('does not count an assertion that was not measured as one that did not pass', () => {
+      const result = gradeWithout(({ id }) => id !== 'higher-term');
+      const rows = result.rows.map((row) => ({ ...row, status: 'notMeasured' as const }));
+      expect(gradeMarkdown({ ...result, rows })).to.contain('assertions checked: 1 not measured.');
+    });
+
     it('has the score of a part that it has checked in full', () => {
       const result = gradeWithout(({ part }) => part !== 'election');
       expect(gradescopeResults(result).score).to.equal(7.5);
@@ -358,13 +376,14 @@ describe('grade: outputs', () => {
       expect(lines).to.have.length(4);
       const [head = '', first = '', , last = ''] = lines;
       expect(head.split(',').slice(0, 3)).to.deep.equal(['\uFEFFsubmission', 'points', 'max']);
-      expect(first.startsWith('alpha,15,15,7.5,7.5,0,81,pass')).to.equal(true);
+      expect(first.startsWith('alpha,15,15,7.5,7.5,81,pass')).to.equal(true);
       expect(last.startsWith("'=beta,")).to.equal(true);
-      for (const line of lines) expect(line.split(',')).to.have.length(8 + assertions.length);
+      for (const line of lines) expect(line.split(',')).to.have.length(7 + assertions.length);
     });
 
     it('keeps its columns in line if the result of an earlier release lacks a part', () => {
-      const current = sampleGrade('current');
+      const sample = sampleGrade('current');
+      const current = { ...sample, parts: sample.parts.map((part) => ({ ...part, pointsMax: 5 })) };
       const earlier = { ...current, name: 'earlier', parts: current.parts.slice(0, 2) };
       const [head, first, second] = spreadsheetCsv([earlier, current]).split('\n');
       expect(head).to.contain(',election,replication,network,seconds,');

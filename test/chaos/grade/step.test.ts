@@ -206,7 +206,7 @@ describe('grade: a leader without a successor', () => {
       ...{ cluster, subjects, majority: 2, allowance: 1 },
       settle: () => Promise.resolve(subjects[0]),
       newFile: () => 'file',
-      leader: async () => void (await ask(0, 'isLeader', Promise.resolve(leadsWhileCrashed))),
+      leader: () => ask(0, 'isLeader', Promise.resolve(leadsWhileCrashed)).then(() => undefined),
       findProofs: () => findDenialProofs(cluster.timeline),
     };
     const never = { stalledSince: () => 0, hasTime: () => false, onRepeat: () => undefined };

@@ -49,6 +49,10 @@ describe('grade: the kit for students', function () {
     }
   });
 
+  it('names no guide that it lacks', () => {
+    for (const page of pages) expect(read(page), page).not.to.match(/guide\s+for\s+instructors/);
+  });
+
   it('tests a server outside the checkout', () => {
     const cwd = folderWith({ 'server.py': readFileSync(join(root, 'test/chaos/grade/servers/honest.py')) });
     const args = ['--start', 'python3 server.py {config} {id}', '--only', 'first-update', '--out', 'report'];
