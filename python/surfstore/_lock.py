@@ -67,7 +67,9 @@ class Lock(Renewed):
         # An empty value marks etcd's own contenders.
         queue_step = {**name_step, "key": f"{prefix}{int(self._id):x}", "value": value or None}
         queue, listed = await self._list(prefix)
-        taken = None if queue else await self._try([queue_step, name_step])
+        # A single attempt that had to give NAME back could leave two contenders both without the lock.
+        is_queued = queue or self._wait.seconds_left <= 0
+        taken = None if is_queued else await self._try([queue_step, name_step])
         queued = taken or await transact(self._connection, [queue_step], timeout=self._wait.timeout)
         self.fence = [{"key": queue_step["key"], "ifRevision": queued}]
         # Only a write between the listing and the transaction can have changed the queue.

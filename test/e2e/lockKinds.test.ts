@@ -100,6 +100,19 @@ describe('a lock beside the locks of other programs', function () {
     overtaken.close();
   });
 
+  it('never takes the name ahead of its turn if it may not wait', async () => {
+    const sizes: number[] = [];
+    const observed = new (class extends MetadataClient {
+      override transact(...args: Parameters<MetadataClient['transact']>) {
+        sizes.push(args[0].filter((step) => 'value' in step).length);
+        return super.transact(...args);
+      }
+    })(cluster.addresses);
+    await (await observed.lock('once', { ttlMs, deadlineMs: 0 })).release();
+    observed.close();
+    expect(sizes).to.deep.equal([1, 1]);
+  });
+
   describe('etcdctl lock', () => {
     before(function () {
       if (spawnSync('etcdctl', ['version']).status !== 0) this.skip();

@@ -140,16 +140,17 @@ class Contender {
     // An empty value marks etcd's own contenders.
     const queueStep = { key, ifRevision: 0, value: value === '' ? null : value, lease };
     const nameStep = { key: name, ifRevision: 0, value, lease };
-    const seen = await this.listQueue();
+    // A single attempt that had to give NAME back could leave two contenders both without the lock.
+    const seen = this.wait.leftMs > 0 ? await this.listQueue() : undefined;
     const both =
-      seen.records.size === 0 ? await keys.transact([queueStep, nameStep], this.limits) : undefined;
+      seen?.records.size === 0 ? await keys.transact([queueStep, nameStep], this.limits) : undefined;
     const queued = both?.applied === true ? both : await keys.transact([queueStep], this.limits);
     if (!queued.applied) return undefined;
     this.fence = [{ key, ifRevision: queued.revision }];
     turn.setQueued(true);
     if (queued === both) {
       // Only a write between the listing and the transaction can have queued first.
-      const isNext = queued.revision === seen.revision + 1;
+      const isNext = queued.revision - 1 === seen?.revision;
       if (isNext || (await this.keysBefore(queued.revision)).length === 0) return queued.revision;
       await keys.transact([{ key: name, ifRevision: queued.revision, delete: true }], this.limits);
     }
