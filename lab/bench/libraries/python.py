@@ -56,7 +56,9 @@ def python_etcd3(key):
     import etcd3
 
     host, port = ADDRESSES[0].rsplit(":", 1)
-    client = etcd3.client(host, port, ca_cert=TLS.get("ca"), cert_cert=TLS.get("cert"), cert_key=TLS.get("key"))
+    client = etcd3.client(
+        host, port, ca_cert=TLS.get("ca"), cert_cert=TLS.get("cert"), cert_key=TLS.get("key")
+    )
     for name in LISTED:
         client.put(name, VALUE)
     revision = client.put(key, VALUE).header.revision
@@ -76,7 +78,9 @@ def python_etcd3(key):
     return {
         "set": lambda: client.put(key, VALUE),
         "get": lambda: expect(client.get(key)[0].decode() == VALUE),
-        "list": lambda: expect(len([value.decode() for value, _ in client.get_prefix("listed/")]) == len(LISTED)),
+        "list": lambda: expect(
+            len([value.decode() for value, _ in client.get_prefix("listed/")]) == len(LISTED)
+        ),
         "swap": swap,
         "watch": lambda: (client.put(key, VALUE), next(changes)),
         "lease": lambda: client.lease(10).revoke(),

@@ -66,6 +66,8 @@ interface MemoryLimitParts extends MemoryCollaborators {
   readonly nowMs: () => number;
 }
 
+const UNCHECKED_BYTES_MAX = 16 * 1024;
+
 interface ServerReport extends MemoryReport {
   readonly server: number;
   readonly atMs: number;
@@ -98,6 +100,8 @@ export class MemoryLimit {
   private peakBytes = 0;
   /** The result of {@link awaitsRelease} at the last check. */
   private wasAwaitingRelease = false;
+  /** The state's `changedBytes` at the last check. */
+  private checkedAtBytes = 0;
   private localReport: MemoryReport = {
     dataBytesMax: Number.MAX_SAFE_INTEGER,
     measuredBytesMax: Number.MAX_SAFE_INTEGER,
@@ -157,10 +161,17 @@ export class MemoryLimit {
     return () => void this.backups.delete(end);
   }
 
-  /** Updates this server's report. Call periodically, after entries were applied, and after full collections. */
+  /** Call after entries were applied. A few small ones cannot fill a heap, and wait for the periodic check. */
+  noteApplied(): void {
+    if (this.guard.isFull || this.parts.state.changedBytes - this.checkedAtBytes >= UNCHECKED_BYTES_MAX)
+      this.check();
+  }
+
+  /** Updates this server's report. Call periodically, and after full collections. */
   check(): void {
     const { account, guard } = this;
     const { state, heap } = this.parts;
+    this.checkedAtBytes = state.changedBytes;
     state.limitDecoded(this.decodedCharsMax);
     // While a snapshot is loaded, the heap holds a second state for a short time, and the account lacks it.
     if (this.parts.node().isLoadingSnapshot) return;

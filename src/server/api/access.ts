@@ -27,6 +27,12 @@ const REALM = 'realm="surfstore"';
  */
 export type Needs = AccessLevel | `prefix ${Right}` | 'status';
 
+interface Lookup {
+  readonly headers: IncomingHttpHeaders;
+  readonly tokens: Tokens;
+  readonly holder: Principal | undefined;
+}
+
 export function levelOf(needs: Needs): AccessLevel {
   if (needs === 'status') return 'monitor';
   return needs === 'prefix read' ? 'read' : needs === 'prefix write' ? 'write' : needs;
@@ -42,6 +48,8 @@ export class Access {
   /** In-flight calls, each with its principal and the highest level that it has required. */
   private readonly inFlight = new Map<HttpCall, { principal: Principal; level: AccessLevel }>();
   private readonly followers: (() => void)[] = [];
+  /** A request is checked up to four times in a row, and each lookup computes a SHA-256. */
+  private lastLookup: Lookup | undefined;
 
   /** @param counted receives the name of the token of each request */
   constructor(
@@ -115,6 +123,7 @@ export class Access {
 
   /** Call when the tokens have changed. Aborts the streams and waiting calls that are no longer allowed. */
   reconsider(): void {
+    this.lastLookup = undefined;
     for (const [{ request, connection }, { principal, level }] of this.inFlight)
       if (!retains(this.holderOf(request.headers), principal, level)) connection.destroy();
     for (const follow of this.followers) follow();
@@ -137,8 +146,13 @@ export class Access {
    */
   private holderOf(headers: IncomingHttpHeaders | undefined): Principal | undefined {
     const { current } = this.tokens;
-    const token = headers === undefined ? undefined : tokenIn(headers);
-    return token === undefined ? current.everybody : current.holderOf(token);
+    if (headers === undefined) return current.everybody;
+    const { lastLookup } = this;
+    if (lastLookup?.headers === headers && lastLookup.tokens === current) return lastLookup.holder;
+    const token = tokenIn(headers);
+    const holder = token === undefined ? current.everybody : current.holderOf(token);
+    this.lastLookup = { headers, tokens: current, holder };
+    return holder;
   }
 }
 

@@ -80,6 +80,10 @@ class Link {
     this.appendsAnswered += 1;
     // A failure starts the count anew. A follower whose appends time out still answers their repetitions quickly.
     if (this.appendsAnswered < SAMPLES_MAX) return;
+    if (this.roundTrip.ms < INTERVAL_MS_MIN) {
+      this.window = 1;
+      return;
+    }
     const intervalMs = Math.max(INTERVAL_MS_MIN, this.storing.msAt(nowMs), this.pipelined.msAt(nowMs));
     // The window opens by one append at a time, so that a queue is noticed while it is short.
     this.window = Math.min(
@@ -136,7 +140,8 @@ export class LinkTimes implements NodeListener {
   };
 
   private windowFor(link: Link | undefined): number {
-    return Math.max(1, Math.min(link?.window ?? 1, this.syncsPerRoundTrip(link)));
+    if (link === undefined || link.window === 1) return 1;
+    return Math.max(1, Math.min(link.window, this.syncsPerRoundTrip(link)));
   }
 
   private syncsPerRoundTrip(link: Link | undefined): number {

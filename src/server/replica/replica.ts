@@ -139,7 +139,7 @@ export function buildReplica(
         },
         snapshotInstalled: () => memory.guard.dropCaches(),
         startedOver: () => memory.guard.dropCaches(),
-        applied: () => memory.check(),
+        applied: () => memory.noteApplied(),
       },
     ],
     (error) => log.error({ err: error }, 'an observer threw'),
