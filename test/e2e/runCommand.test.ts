@@ -217,7 +217,8 @@ describe('programs that get keys', function () {
       await printed(program, '0 0');
       let count = 0;
       await wait('some restarts', async () => {
-        for (const _ of [1, 2, 3]) await set({ 'app/a/x': String((count += 1)), 'app/b/y': String(count) });
+        for (let burst = 0; burst < 3; burst += 1)
+          await set({ 'app/a/x': String((count += 1)), 'app/b/y': String(count) });
         return linesOf(program).length > 8;
       });
       await printed(program, `${count} ${count}`);

@@ -55,7 +55,7 @@ export function runProgramCommand(program: Command): void {
     .option(
       '--allow <name>',
       'let a key set this variable, although it is already set or makes programs load code; repeatable',
-      (name, earlier: string[] = []) => [...earlier, ...name.split(',')],
+      (name, earlier: string[] | undefined) => [...(earlier ?? []), ...name.split(',')],
     )
     .option('--restart', 'stop the command and start it again after its variables have changed')
     .addOption(settleOption())

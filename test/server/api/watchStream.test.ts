@@ -1,30 +1,31 @@
 import { expect } from 'chai';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { WatchStream } from '../../../src/server/api/etcd/watchStream.js';
+import type { WatchSink } from '../../../src/server/revisions/watchHub.js';
 
 const ZERO = { toNumber: () => 0, isZero: () => true };
 
 describe('a stream of many watchers', () => {
   it('checks each of them once for a progress request that waits for one write', async () => {
-    const sinks = [];
+    const sinks: WatchSink[] = [];
     const served = new Set();
-    const sent = [];
+    const sent: object[] = [];
     let checks = 0;
-    let hangUp;
+    let hangUp = (): void => undefined;
     const hub = {
-      remove() {},
+      remove: () => undefined,
       progressOf: (watcher) => ((checks += 1), served.has(watcher) ? 1 : undefined),
     };
     const watches = {
       hub,
       revision: 1,
       startFor: () => 0,
-      watch: (_range, _start, sink) => sinks.push(sink) && sink,
+      watch: (_range, _start, sink: WatchSink) => sinks.push(sink) && sink,
     };
     const stream = new WatchStream(
-      { watches, ranges: { readOwnWrites() {} }, header: () => ({}) },
-      { send: (message) => sent.push(message) },
-      { caller: { onHangUp: (listener) => (hangUp = listener) } },
+      { watches, ranges: { readOwnWrites: () => undefined }, header: () => ({}) } as never,
+      { send: (message: object) => sent.push(message) },
+      { caller: { onHangUp: (listener: () => void) => (hangUp = listener) } },
     );
     const request = {
       key: Buffer.from('a'),
