@@ -140,6 +140,7 @@ export function replicaOf(
   return {
     ...{ node, gate: node, state, trace, hooks: node, salt: '0000000000', disk: undefined },
     linkTimes: { isDistant: () => false },
+    watched: { countOwn: () => 0 },
     router: new LeaderRouter(node, node, { propose: notHere, readIndex: notHere }, systemClock, limits),
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
