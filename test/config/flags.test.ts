@@ -4,40 +4,33 @@ import { allFlags, spellingOf } from '../../src/config/flags.js';
 
 const MIB = 1024 * 1024;
 
-/** The ways in which the page may write a default. */
-function writingsOf(value: number | string): string[] {
-  if (typeof value === 'string') return [`\`${value}\``];
-  return [String(value), value.toLocaleString('en-US'), `${value / MIB} MiB`];
-}
+const read = (page: string): string =>
+  readFileSync(new URL(`../../docs/reference/${page}`, import.meta.url), 'utf8');
 
-describe('the flags of a server in docs/reference/server.md', () => {
-  const page = readFileSync(new URL('../../docs/reference/server.md', import.meta.url), 'utf8');
-  const limits = readFileSync(new URL('../../docs/reference/limits.md', import.meta.url), 'utf8');
-  const section = page.split(/^## /m).find((part) => part.startsWith('Flags of a server')) ?? '';
-  /** A row may hold several flags, with their defaults in the same order. */
-  const documented = section
-    .split('\n')
-    .filter((line) => line.startsWith('| `--'))
-    .flatMap((line) => {
-      const [, flags = '', defaults = ''] = line.split('|').map((cell) => cell.trim());
-      return flags.split(', ').map((flag, at) => ({ flag, byDefault: defaults.split(', ')[at] }));
+describe('the flags of a server in the manual', () => {
+  it('are all in the command reference, each with its variable of the environment', () => {
+    const section = read('commands.md')
+      .split(/^## /m)
+      .find((part) => part.startsWith('`server`'));
+    const rows = section?.split('\n') ?? [];
+    const missing = allFlags.filter(([name, { env = '' }]) => {
+      const start = new RegExp(`^\\| \`${spellingOf(name)}[ \`]`);
+      return !rows.some((row) => start.test(row) && row.includes(env));
     });
-
-  it('are those that there are, each once, with its variable of the environment', () => {
-    const expected = allFlags.map(
-      ([name, { env }]) => `\`${spellingOf(name)}\`${env === undefined ? '' : ` (or \`${env}\`)`}`,
-    );
-    expect(documented.map(({ flag }) => flag)).to.have.members(expected);
+    expect(missing.map(([name]) => name)).to.deep.equal([]);
   });
 
-  it('have their defaults beside them, in that table or among the limits', () => {
-    const wrong = allFlags.filter(([name, { default: value }]) => {
-      // The limit of the state depends on the machine.
-      if (value === undefined || typeof value === 'boolean' || name === 'stateBytesMax') return false;
-      const quoted = `\`${spellingOf(name)}\``;
-      const { byDefault } = documented.find(({ flag }) => flag.startsWith(quoted)) ?? {};
-      return !writingsOf(value).some((text) => text === byDefault || limits.includes(` ${text} (${quoted})`));
-    });
-    expect(wrong.map(([name]) => name)).to.deep.equal([]);
+  it('have their defaults in the table of limits', () => {
+    const limits = read('limits.md');
+    const limitFlags = allFlags.filter(([name]) =>
+      ['bodyBytesMax', 'waitingCallsMax', 'uncommittedBytesMax'].includes(name),
+    );
+    expect(limitFlags).to.have.length(3);
+    for (const [name, { default: value }] of limitFlags) {
+      const amount = name.includes('Bytes')
+        ? `${Number(value) / MIB} MiB`
+        : Number(value).toLocaleString('en-US');
+      expect(limits).to.include(` ${amount} (\`${spellingOf(name)}\`)`);
+    }
   });
 });

@@ -66,9 +66,13 @@ describe('documents: their form', () => {
       expect(text.trim().split(/\s+/).length, path).to.be.at.most(path === 'README.md' ? 900 : 1_500);
   });
 
-  it('mentions earlier releases only in the changelog and on the page about upgrading', () => {
+  it('mentions earlier releases only in the changelog, the guarantees and the page about upgrading', () => {
     const mentioning = pages.filter(({ text }) => /releases?\s0\.\d|feature\slevel\s\d/i.test(text));
-    expect(mentioning.map(({ path }) => path)).to.deep.equal(['CHANGELOG.md', 'docs/reference/upgrading.md']);
+    expect(mentioning.map(({ path }) => path)).to.deep.equal([
+      'CHANGELOG.md',
+      'docs/reference/guarantees.md',
+      'docs/reference/upgrading.md',
+    ]);
   });
 
   it('has blocks in languages that are known, so that each is run, parsed or meant to be looked at', () => {
@@ -78,7 +82,11 @@ describe('documents: their form', () => {
 
   it('has no commands in blocks that are only shown', () => {
     const commands = /^(?:\$ |npm |npx |curl |surfstore |node |\.\/run-server|python)/m;
-    const hidden = blocks.filter(({ language, text }) => SHOWN.includes(language) && commands.test(text));
+    // The changelog quotes lines of the contract, some of which begin with a command.
+    const hidden = blocks.filter(
+      ({ page: path, language, text }) =>
+        path !== 'CHANGELOG.md' && SHOWN.includes(language) && commands.test(text),
+    );
     expect(hidden.map(at)).to.deep.equal([]);
   });
 
