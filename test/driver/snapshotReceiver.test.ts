@@ -58,7 +58,7 @@ class Bench {
 }
 
 describe('snapshot receiver', () => {
-  it('a snapshot is ready when it is staged and then loaded, and not before', () => {
+  it('reports a snapshot as ready only after it is staged and loaded', () => {
     const bench = new Bench();
     bench.receive(GOOD);
     bench.turns.workAll();
@@ -81,7 +81,7 @@ describe('snapshot receiver', () => {
     }
 
     for (const room of [0, 1])
-      it(`after ${room} chunks drops the old state at the installation, and loads the rest`, () => {
+      it(`drops the old state at the installation and loads the rest, if only ${room} chunks fit`, () => {
         const bench = holdingOldState(room);
         bench.receive(GOOD);
         bench.turns.workAll();
@@ -94,7 +94,7 @@ describe('snapshot receiver', () => {
         expect([bench.names, bench.state.requireContents().lastApplied]).to.deep.equal([['a', 'b'], 9]);
       });
 
-    it('keeps the old state if a later chunk makes no sense', () => {
+    it('keeps the old state if a later chunk is invalid', () => {
       const bench = holdingOldState(0);
       bench.receive(BAD);
       bench.turns.workAll();
@@ -102,7 +102,7 @@ describe('snapshot receiver', () => {
     });
   });
 
-  it('with a storage that is done at once', () => {
+  it('reports a snapshot as ready if the storage completes synchronously', () => {
     const bench = new Bench();
     bench.storage.disk.free();
     bench.receive(GOOD);
@@ -110,7 +110,7 @@ describe('snapshot receiver', () => {
     expect(bench.events).to.deep.equal(['ready 9']);
   });
 
-  it('the state machine does not change before the installation', () => {
+  it('leaves the state machine unchanged until the installation', () => {
     const bench = new Bench();
     bench.storage.disk.free();
     bench.receive(GOOD);
@@ -121,7 +121,7 @@ describe('snapshot receiver', () => {
     expect(bench.state.lastApplied).to.equal(9);
   });
 
-  it('installs once, and only what is ready', () => {
+  it('installs a snapshot only once, and only when it is ready', () => {
     const bench = new Bench();
     bench.storage.disk.free();
     expect(() => bench.install()).to.throw('no snapshot up to entry 9 is ready');
@@ -133,7 +133,7 @@ describe('snapshot receiver', () => {
     expect(() => bench.install()).to.throw('is ready');
   });
 
-  it('tells of a snapshot that makes no sense, once', () => {
+  it('reports an invalid snapshot once', () => {
     const bench = new Bench();
     bench.receive(BAD);
     bench.storage.disk.complete();
@@ -143,7 +143,7 @@ describe('snapshot receiver', () => {
     expect(bench.state.files.size).to.equal(0);
   });
 
-  it('and takes a good one after it', () => {
+  it('accepts a valid snapshot after an invalid one', () => {
     const bench = new Bench();
     bench.storage.disk.free();
     bench.receive(BAD);
@@ -164,10 +164,10 @@ describe('snapshot receiver', () => {
     expect(bench.events).to.deep.equal(['failed: the disk failed']);
   });
 
-  describe('cancelled', () => {
+  describe('when a snapshot is canceled', () => {
     for (let pieces = 0; pieces <= LOADING; pieces += 1) {
       for (const isStaged of [true, false]) {
-        it(`after ${pieces} pieces, ${isStaged ? '' : 'not '}staged, is never ready`, () => {
+        it(`never reports it as ready after ${pieces} pieces, if it was ${isStaged ? '' : 'not '}staged`, () => {
           const bench = new Bench();
           bench.receive(GOOD);
           if (isStaged && pieces < LOADING) bench.storage.disk.complete();
@@ -182,7 +182,7 @@ describe('snapshot receiver', () => {
       }
     }
 
-    it('for another one: only that is ready', () => {
+    it('reports only the snapshot that has replaced it as ready', () => {
       const bench = new Bench();
       bench.receive(GOOD);
       bench.turns.work();

@@ -64,7 +64,7 @@ function restored({ chunks, last }: Snapshot): ServiceState {
 }
 
 describe('snapshot taker', () => {
-  it('takes one after so many entries', () => {
+  it('takes a snapshot after the configured number of entries', () => {
     const bench = new Bench({ entriesMax: 5 });
     bench.apply(4);
     expect(bench.isTaking).to.equal(false);
@@ -73,7 +73,7 @@ describe('snapshot taker', () => {
     expect(bench.taken.map(({ last }) => last)).to.deep.equal([{ term: 2, index: 5 }]);
   });
 
-  it('gives it the configuration as of its last entry, also after a restart', () => {
+  it('gives a snapshot the configuration as of its last entry, also after a restart', () => {
     const bench = new Bench({ entriesMax: 5 });
     const configurationAt = (index: number): Entry => ({
       term: 2,
@@ -91,7 +91,7 @@ describe('snapshot taker', () => {
     expect(bench.taken.map(({ configuration }) => configuration?.index)).to.deep.equal([1, 1]);
   });
 
-  it('or after so many bytes of them', () => {
+  it('takes a snapshot after the configured number of bytes', () => {
     const bench = new Bench({ bytesMax: 3 * ENTRY_BYTES });
     bench.apply(2);
     expect(bench.isTaking).to.equal(false);
@@ -99,7 +99,7 @@ describe('snapshot taker', () => {
     expect(bench.isTaking).to.equal(true);
   });
 
-  it('then after as many again', () => {
+  it('counts the entries anew after each snapshot', () => {
     const bench = new Bench({ entriesMax: 5 });
     for (let entries = 0; entries < 17; entries += 1) {
       bench.apply(1);
@@ -108,7 +108,7 @@ describe('snapshot taker', () => {
     expect(bench.takenUpTo).to.deep.equal([5, 10, 15]);
   });
 
-  it('piece by piece, as it was when it began', () => {
+  it('captures the state as of the start of the snapshot, although entries are applied meanwhile', () => {
     const bench = new Bench({ entriesMax: 5 });
     bench.apply(5);
     const files = bench.state.files.list();
@@ -123,7 +123,7 @@ describe('snapshot taker', () => {
     expect(viewsKept(bench.state)).to.equal(0);
   });
 
-  it('one at a time: what is applied meanwhile counts for the next', () => {
+  it('takes one snapshot at a time, and counts the entries applied meanwhile towards the next', () => {
     const bench = new Bench({ entriesMax: 3 });
     bench.apply(3);
     bench.apply(3);
@@ -135,7 +135,7 @@ describe('snapshot taker', () => {
     expect(bench.takenUpTo).to.deep.equal([3, 7]);
   });
 
-  it('never before the log has grown by as much as the last one is large', () => {
+  it('waits until the log has grown by the size of the last snapshot', () => {
     const bench = new Bench({ entriesMax: 1 });
     bench.apply(100);
     bench.turns.workAll();
@@ -154,7 +154,7 @@ describe('snapshot taker', () => {
     expect(ends.length).to.be.within(5, 100);
   });
 
-  it('nor before it has grown by as much as the stored one that it starts from', () => {
+  it('waits until the log has grown by the size of the stored snapshot after a restart', () => {
     const bench = new Bench({ entriesMax: 1 });
     const chunks = ['x'.repeat(2 * ENTRY_BYTES), 'y'.repeat(2 * ENTRY_BYTES)];
     bench.taker.reset({ last: { term: 1, index: 9 }, chunks }, []);
@@ -164,7 +164,7 @@ describe('snapshot taker', () => {
     expect(bench.isTaking).to.equal(true);
   });
 
-  it('counts what was applied after the stored snapshot', () => {
+  it('counts the entries that were applied after the stored snapshot', () => {
     const bench = new Bench({ entriesMax: 5 });
     bench.taker.reset(null, [1, 2, 3].map(update));
     bench.apply(1);
@@ -173,9 +173,9 @@ describe('snapshot taker', () => {
     expect(bench.isTaking).to.equal(true);
   });
 
-  describe('called off', () => {
+  describe('when a snapshot is canceled', () => {
     for (const pieces of [0, 1, 2]) {
-      it(`after ${pieces} pieces, leaves nothing behind: no view, no snapshot, no work`, () => {
+      it(`leaves no view, snapshot or pending work after ${pieces} pieces`, () => {
         const bench = new Bench({ entriesMax: 5, chunkChars: 1 });
         bench.apply(5);
         bench.turns.work(pieces);
@@ -187,7 +187,7 @@ describe('snapshot taker', () => {
       });
     }
 
-    it('by a reset as well; then it begins anew', () => {
+    it('counts the entries anew if a reset has canceled it', () => {
       const bench = new Bench({ entriesMax: 5 });
       bench.apply(7);
       bench.taker.reset(null, []);
@@ -199,7 +199,7 @@ describe('snapshot taker', () => {
       expect(bench.takenUpTo).to.deep.equal([12]);
     });
 
-    it('takes one again when it is due', () => {
+    it('takes the next snapshot when it is due', () => {
       const bench = new Bench({ entriesMax: 5 });
       bench.apply(5);
       bench.taker.cancel();
@@ -242,7 +242,7 @@ describe('snapshot taker', () => {
     expect([...recordsOf(chunks[0] ?? '')]).to.have.length(1);
   });
 
-  it('takes none when there is no limit', () => {
+  it('takes no snapshot if no limit is set', () => {
     const bench = new Bench({});
     bench.apply(500);
     expect(bench.isTaking).to.equal(false);

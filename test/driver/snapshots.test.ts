@@ -136,7 +136,7 @@ describe('a follower that has dropped its state to load a snapshot', () => {
     expect(process.lastReply).to.include({ type: 'requestVoteResponse', granted: true });
   });
 
-  it('applies the entries that it has received meanwhile afterwards', () => {
+  it('applies the entries that arrived during the load once the load has ended', () => {
     process.append(10, 10);
     expect(process.names).to.deep.equal([]);
     process.turns.workAll();
@@ -151,7 +151,7 @@ describe('a follower that has dropped its state to load a snapshot', () => {
 });
 
 describe('a node’s own snapshots', () => {
-  it('are taken, staged, then named in a batch that drops the log', () => {
+  it('are staged, and then recorded in a batch that drops the log', () => {
     const process = new Process();
     process.append(1, 4);
     expect(process.named).to.deep.equal([]);
@@ -162,7 +162,7 @@ describe('a node’s own snapshots', () => {
     expect(process.node.status.core).to.include({ snapshotIndex: 4, firstIndex: 5, lastIndex: 4 });
   });
 
-  it('are named only when all of it is durable', () => {
+  it('are recorded only once they are completely durable', () => {
     const process = new Process();
     process.append(1, 4);
     process.storage.disk.hold();
@@ -172,7 +172,7 @@ describe('a node’s own snapshots', () => {
     expect(process.named).to.deep.equal([4]);
   });
 
-  it('the node works on meanwhile', () => {
+  it('do not keep the node from appending entries', () => {
     const process = new Process();
     process.append(1, 4);
     process.turns.work(2);
@@ -184,7 +184,7 @@ describe('a node’s own snapshots', () => {
   });
 
   for (const pieces of [0, 2, 4]) {
-    it(`t28 nothing comes of one that a crash interrupts after ${pieces} pieces`, () => {
+    it(`t28 are discarded if the node crashes after ${pieces} pieces`, () => {
       const process = new Process();
       process.append(1, 4);
       process.turns.work(pieces);
@@ -199,7 +199,7 @@ describe('a node’s own snapshots', () => {
     });
   }
 
-  it('t28 nor of one that is being staged, though the storage ends that later', () => {
+  it('t28 are discarded if the node crashes during staging, even if the storage completes it later', () => {
     const process = new Process();
     process.append(1, 4);
     process.storage.disk.hold();
@@ -210,7 +210,7 @@ describe('a node’s own snapshots', () => {
     expect(process.node.status).to.include({ lifecycle: 'running', lastApplied: 4 });
   });
 
-  it('t28 nor when the storage ends that after the restore', () => {
+  it('t28 are discarded if the storage completes the staging only after the restore', () => {
     const process = new Process();
     process.append(1, 4);
     process.storage.disk.hold();
@@ -222,7 +222,7 @@ describe('a node’s own snapshots', () => {
     expect(process.node.status).to.include({ lifecycle: 'running', lastApplied: 4 });
   });
 
-  it('t47 a storage that fails while it stages one ends the node', () => {
+  it('t47 a storage failure during staging stops the node', () => {
     const process = new Process();
     process.append(1, 4);
     process.storage.disk.breakDown();
@@ -233,7 +233,7 @@ describe('a node’s own snapshots', () => {
 });
 
 describe('a leader’s snapshot', () => {
-  it('is installed when it is staged and loaded, named in the batch that replaces the log', () => {
+  it('is installed once it is staged and loaded, and is recorded in the batch that replaces the log', () => {
     const process = new Process();
     process.append(1, 2);
     process.send();
@@ -249,7 +249,7 @@ describe('a leader’s snapshot', () => {
     expect(process.names).to.deep.equal(['g1', 'g2', 'g3', 'f10', 'f11']);
   });
 
-  it('tester view: at no moment is half of it to be seen', () => {
+  it('is never partly visible to a tester', () => {
     const process = new Process();
     process.append(1, 2);
     const seen = new Set<string>();
@@ -274,7 +274,7 @@ describe('a leader’s snapshot', () => {
     expect(process.lastReply).to.include({ matchIndex: 9, commitIndex: 9 });
   });
 
-  it('ends a snapshot of its own that is being taken', () => {
+  it('cancels a snapshot that the follower is taking', () => {
     const process = new Process();
     process.append(1, 4);
     process.turns.work(2);
@@ -284,7 +284,7 @@ describe('a leader’s snapshot', () => {
     expect(process.named).to.deep.equal([9]);
   });
 
-  it('makes an own one, staged before it and named after it, unwanted', () => {
+  it('supersedes a snapshot that the follower has staged but not yet recorded', () => {
     const process = new Process();
     process.append(1, 4);
     process.storage.disk.hold();
@@ -299,7 +299,7 @@ describe('a leader’s snapshot', () => {
     expect(process.node.status).to.include({ lifecycle: 'running', lastApplied: 9 });
   });
 
-  it('only the entries after it count for the next own one', () => {
+  it('restarts the count of entries for the next snapshot of the follower', () => {
     const process = new Process();
     process.append(1, 2);
     process.send();
@@ -312,7 +312,7 @@ describe('a leader’s snapshot', () => {
   });
 
   for (let pieces = 0; pieces < LOADING; pieces += 1) {
-    it(`t28 a crash after ${pieces} pieces forgets it; sent again, it is installed`, () => {
+    it(`t28 is discarded by a crash after ${pieces} pieces, and installed when it is sent again`, () => {
       const process = new Process();
       process.append(1, 2);
       process.send();
@@ -329,7 +329,7 @@ describe('a leader’s snapshot', () => {
     });
   }
 
-  it('t28 a crash while the storage stages it: what the storage says later changes nothing', () => {
+  it('t28 is discarded by a crash during staging, even if the storage completes it later', () => {
     const process = new Process();
     process.storage.disk.hold();
     process.send();
@@ -340,7 +340,7 @@ describe('a leader’s snapshot', () => {
     expect(process.node.status).to.include({ lifecycle: 'running', lastApplied: 0 });
   });
 
-  it('t28 a crash between two chunks forgets those that came', () => {
+  it('t28 is requested from its first chunk after a crash between two chunks', () => {
     const process = new Process();
     process.receive(chunkOf(ME, 1, SNAPSHOT, 0));
     process.crashAndRestore();
@@ -348,7 +348,7 @@ describe('a leader’s snapshot', () => {
     expect(process.lastReply).to.include({ nextChunk: 0 });
   });
 
-  it('t28 a crash right after the installation takes nothing back', () => {
+  it('t28 survives a crash right after its installation', () => {
     const process = new Process();
     process.append(1, 2);
     process.storage.disk.hold();
@@ -363,7 +363,7 @@ describe('a leader’s snapshot', () => {
     expect(process.names).to.deep.equal(['g1', 'g2', 'g3', 'f10']);
   });
 
-  it('t54 one that makes no sense is reported, changes nothing, and may be sent again', () => {
+  it('t54 is reported and changes nothing if it is invalid, and may be sent again', () => {
     const process = new Process();
     process.append(1, 2);
     process.send({ ...SNAPSHOT, chunks: ['[["g1",1,["h"]]]', '{}', '[]'] });
@@ -377,7 +377,7 @@ describe('a leader’s snapshot', () => {
     expect([process.names, process.named]).to.deep.equal([['g1', 'g2', 'g3'], [9]]);
   });
 
-  it('t47 a storage that fails while it stages one ends the node', () => {
+  it('t47 a storage failure during staging stops the node', () => {
     const process = new Process();
     process.append(1, 2);
     process.storage.disk.breakDown();
@@ -387,7 +387,7 @@ describe('a leader’s snapshot', () => {
     expect([process.names, process.node.status.lifecycle]).to.deep.equal([['f1', 'f2'], 'failed']);
   });
 
-  it('the storage may say that it is staged while it takes the next batch', () => {
+  it('is installed if the storage reports the staging while it accepts the next batch', () => {
     const process = new Process();
     process.storage.disk.hold();
     process.send();
@@ -400,7 +400,7 @@ describe('a leader’s snapshot', () => {
     expect(process.names).to.deep.equal(['g1', 'g2', 'g3']);
   });
 
-  it('when the log overtakes it the entries count, and the next one is received like any other', () => {
+  it('is dropped if the log overtakes it, and does not hinder the next snapshot', () => {
     const process = new Process();
     process.send();
     process.append(1, 11);
@@ -425,7 +425,7 @@ describe('a new process on a storage with a snapshot', () => {
     return process.storage;
   }
 
-  it('takes part when its state machine is the snapshot, not before; nobody sees half of it', () => {
+  it('starts only after the whole snapshot is loaded, and never shows a part of it', () => {
     const process = new Process(leftBehind());
     for (let piece = 0; piece < LOADING; piece += 1) {
       expect(process.node.status).to.include({ lifecycle: 'starting', lastApplied: 0 });
@@ -439,7 +439,7 @@ describe('a new process on a storage with a snapshot', () => {
     expect(process.node.status.core).to.include({ snapshotIndex: 9, commitIndex: 9, lastIndex: 11 });
   });
 
-  it('goes on with the entries after it when they are committed again', () => {
+  it('applies the entries after the snapshot once they are committed again', () => {
     const process = new Process(leftBehind());
     process.turns.workAll();
     const prev = { prevLogIndex: 11, prevLogTerm: 1 };
@@ -448,7 +448,7 @@ describe('a new process on a storage with a snapshot', () => {
   });
 
   for (let pieces = 0; pieces < LOADING; pieces += 1) {
-    it(`t28 a crash after ${pieces} pieces, then a restore: it begins again`, () => {
+    it(`t28 loads the snapshot again after a crash at ${pieces} pieces and a restore`, () => {
       const process = new Process(leftBehind());
       process.turns.work(pieces);
       process.node.crash();
@@ -461,7 +461,7 @@ describe('a new process on a storage with a snapshot', () => {
     });
   }
 
-  it('stopped while it recovers, it stays stopped', () => {
+  it('stays stopped if it is stopped during the load', () => {
     const process = new Process(leftBehind());
     process.turns.work();
     process.node.stop();
@@ -469,14 +469,14 @@ describe('a new process on a storage with a snapshot', () => {
     expect([process.node.status.lifecycle, process.state.files.size]).to.deep.equal(['stopped', 0]);
   });
 
-  it('a restored node, whose state machine has all that the snapshot covers, needs no loading', () => {
+  it('loads nothing at a restore if its state machine already covers the snapshot', () => {
     const process = new Process(leftBehind());
     process.turns.workAll();
     process.crashAndRestore();
     expect([process.node.status.lifecycle, process.turns.size]).to.deep.equal(['running', 0]);
   });
 
-  it('t54 a stored snapshot that the state machine can make nothing of ends the node, and says so', () => {
+  it('t54 stops with an error if the stored snapshot is invalid', () => {
     const storage = new ManualStorage();
     storage.load = (done) =>
       done(null, {

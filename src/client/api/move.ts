@@ -30,6 +30,10 @@ import { Semaphore } from '../cluster/operation.js';
 import type { RecordCalls } from './recordCalls.js';
 import { requireOptions } from './strictOptions.js';
 
+/** The positions of the steps in the transaction of a move. The steps after them update attributes. */
+const SOURCE_STEP = 0;
+const TARGET_STEP = 1;
+
 /** What a move needs of the cluster. */
 export interface MoveStore extends RemoteBlocks {
   getFiles(names: readonly string[]): Promise<Records['files']>;
@@ -42,8 +46,11 @@ interface Entry extends ParsedLines {
   readonly version: number;
 }
 
-/** Moves in one folder compete for its entry. Those of a client that have lost once take turns. */
-const turns = new WeakMap<RecordCalls, Semaphore>();
+/**
+ * Moves in one folder conflict, because each rewrites the folder's attributes. A client therefore retries its moves one
+ * at a time.
+ */
+const retryQueues = new WeakMap<RecordCalls, Semaphore>();
 
 /** Renames a file, and moves its permissions and time in the same transaction, so that it is never without them. */
 export async function moveFile(
@@ -59,16 +66,20 @@ export async function moveFile(
     getFiles: async (files) => (await client.getRecords({ files }, limits)).files,
     transact: (steps, epoch) => transactUnder(client, options, steps, { ...limits, epoch }),
   };
-  const turn = turns.get(client) ?? new Semaphore(1);
-  turns.set(client, turn);
-  const repeat = async (): Promise<number> =>
-    (await tryMove(store, from, to, options.ifRevision)) ?? repeat();
-  return (
-    (await tryMove(store, from, to, options.ifRevision)) ??
-    (await client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
-      turn.pass(operation, repeat),
-    ))
+  const revision = await tryMove(store, from, to, options.ifRevision);
+  if (revision !== undefined) return revision;
+  const queue = retryQueues.get(client) ?? new Semaphore(1);
+  retryQueues.set(client, queue);
+  return client.connection.operations.run('read', { ...limits, deadlineMs: Infinity }, (operation) =>
+    queue.pass(operation, () => retryMove(store, from, to, options.ifRevision)),
   );
+}
+
+async function retryMove(store: MoveStore, from: string, to: string, ifRevision?: number): Promise<number> {
+  for (;;) {
+    const revision = await tryMove(store, from, to, ifRevision);
+    if (revision !== undefined) return revision;
+  }
 }
 
 /**
@@ -84,36 +95,52 @@ export async function tryMove(
 ): Promise<number | undefined> {
   const [file, target] = await store.getFiles([from, to]);
   if (file === undefined || 'removed' in file || isTombstone(file.hashlist)) throw fileNotFound(from);
+  if ((ifRevision ?? file.revision) !== file.revision) throw sourceChanged(from);
+  const outcome = await commitMove(store, file, to, versionOf(target) + 1).catch((error: unknown) => {
+    throw error instanceof ContentError ? attributesNotMoved(from, error) : error;
+  });
+  if (outcome.applied) return outcome.revision;
+  if (outcome.failed === SOURCE_STEP) throw sourceChanged(from);
+  if (outcome.failed === TARGET_STEP)
+    throw conflict('refused', `${JSON.stringify(to)} exists; nothing was renamed`);
+  return undefined;
+}
+
+/** Renames the file and updates the attributes in one transaction. @param version of the file under its new name */
+async function commitMove(
+  store: MoveStore,
+  file: FileRecord,
+  to: string,
+  version: number,
+): Promise<TransactionOutcome> {
   const steps = [
-    { file: from, ifRevision: file.revision, delete: true },
+    { file: file.name, ifRevision: file.revision, delete: true },
     { file: to, ifRevision: 0, hashlist: file.hashlist },
   ] as const;
-  const move = async (): Promise<TransactionOutcome> => {
-    const version = versionOf(target) + 1;
-    const entries = await movedAttributes(store, file, to, version);
-    if (entries.length === 0) return store.transact(steps);
-    const contents = entries.map(encodeEntry);
-    const updates = entries.map(({ name, version: last }, at) => {
-      const hashes = contents[at]?.map(keyOf) ?? [];
-      return { file: name, version: last + 1, hashlist: hashListOf(hashes.length === 0 ? null : hashes) };
-    });
-    return writeContent(store, contents.flat(), (_hashes, epoch) =>
-      store.transact([...steps, ...updates], epoch),
-    );
-  };
-  const isExpected = (ifRevision ?? file.revision) === file.revision;
-  const explain = (error: unknown): never => {
-    if (!(error instanceof ContentError)) throw error;
-    throw new ContentError(
-      `${JSON.stringify(from)} was not renamed, because it may be private, and the permissions in .surfattributes cannot move with it: ${error.message}`,
-    );
-  };
-  const outcome = isExpected ? await move().catch(explain) : undefined;
-  if (outcome?.applied === true) return outcome.revision;
-  if (outcome !== undefined && outcome.failed >= steps.length) return undefined;
-  const reason =
-    outcome?.failed === 1 ? `${JSON.stringify(to)} exists` : `${JSON.stringify(from)} has just changed`;
-  throw conflict('refused', `${reason}; nothing was renamed`);
+  const entries = await movedAttributes(store, file, to, version);
+  if (entries.length === 0) return store.transact(steps);
+  const contents = entries.map(encodeEntry);
+  const updates = entries.map((entry, at) => {
+    const hashes = contents[at]?.map(keyOf) ?? [];
+    return {
+      file: entry.name,
+      version: entry.version + 1,
+      hashlist: hashListOf(hashes.length === 0 ? null : hashes),
+    };
+  });
+  return writeContent(store, contents.flat(), (_hashes, epoch) =>
+    store.transact([...steps, ...updates], epoch),
+  );
+}
+
+function sourceChanged(from: string): Error {
+  return conflict('refused', `${JSON.stringify(from)} has just changed; nothing was renamed`);
+}
+
+function attributesNotMoved(from: string, cause: ContentError): ContentError {
+  return new ContentError(
+    `${JSON.stringify(from)} was not renamed, because it may be private, and the permissions in .surfattributes cannot move with it: ${cause.message}`,
+  );
 }
 
 /** The entries of the old and the new folder after the move; none if there are no attributes to move. */

@@ -11,7 +11,7 @@ import { described } from '../cluster/values.js';
 type Chunks = AsyncIterator<unknown> | Iterator<unknown>;
 
 /** The sources that a write is reading, or that a failed write has read from. None of them can be rewound. */
-const touched = new WeakSet<object>();
+const claimedSources = new WeakSet<object>();
 
 /**
  * A Node.js stream emits its data and its errors whether or not anyone listens, so the constructor attaches to it. Other
@@ -19,20 +19,29 @@ const touched = new WeakSet<object>();
  */
 export class Source {
   private iterator: Chunks | undefined;
-  /** What can be read only once: the stream, or else the iterator, which an iterable may create afresh. */
-  private identity: object = this;
-  /** Whether a content without bytes is certainly meant to be empty. */
+  /**
+   * The object that this write has claimed, because it can be read only once. That is the stream, or else the iterator,
+   * since an iterable may create a new one for each write.
+   */
+  private claimed: object = this;
+  /** Whether a content without bytes may be stored. Otherwise it could be a source that has been read already. */
   private mayBeEmpty: boolean;
   private hasEnded = false;
 
   /** @throws TypeError */
   constructor(private readonly content: unknown) {
-    this.mayBeEmpty = !(Symbol.asyncIterator in Object(content));
+    const isStream = Symbol.asyncIterator in Object(content);
+    this.mayBeEmpty = !isStream;
     if (isNodeStream(content)) this.claim(content, () => attachTo(content));
-    else if (this.mayBeEmpty) this.iterator = [requireChunk(content)].values();
+    else if (!isStream) this.iterator = [requireChunk(content)].values();
   }
 
-  /** @param size the least number of bytes; without it, a stream must not be empty @throws TypeError */
+  /**
+   * Yields the bytes of the content.
+   *
+   * @param size the least number of bytes; without it, a stream must not be empty
+   * @throws TypeError
+   */
   async *chunks(operation: ClientOperation, size: number | undefined): AsyncIterable<Buffer> {
     let length = 0;
     for await (const chunk of this.read(operation)) {
@@ -49,61 +58,67 @@ export class Source {
       );
   }
 
-  /** Yields copies, because a source may reuse its buffer. An abort also ends the wait for a source that has stalled. */
+  /** Yields copies, because a source may reuse its buffer. */
   private async *read(operation: ClientOperation): AsyncIterable<Buffer> {
     const iterator = this.iterator ?? this.open();
-    /** The first half of a surrogate pair at the end of a string. */
-    let held = '';
+    /** The first half of a surrogate pair that has ended a chunk. It is encoded with the next chunk. */
+    let surrogate = '';
     for (;;) {
-      const pending = Promise.resolve(iterator.next());
-      let next: IteratorResult<unknown> | undefined;
-      do next = await operation.within(pending).finally(() => operation.checkAborted());
-      while (next === undefined);
+      const next = await readNext(iterator, operation);
       if (next.done === true) break;
       const chunk = requireChunk(next.value);
       if (typeof chunk === 'string') {
-        const text = held + chunk;
-        held = /^[\uD800-\uDBFF]$/.test(text.slice(-1)) ? text.slice(-1) : '';
-        yield* copiesOf(Buffer.from(text.slice(0, text.length - held.length)));
+        const text = surrogate + chunk;
+        surrogate = /^[\uD800-\uDBFF]$/.test(text.slice(-1)) ? text.slice(-1) : '';
+        yield* copiesOf(Buffer.from(text.slice(0, text.length - surrogate.length)));
       } else {
-        yield Buffer.from(held);
-        held = '';
+        yield Buffer.from(surrogate);
+        surrogate = '';
         yield* copiesOf(chunk);
       }
     }
     this.hasEnded = true;
-    yield Buffer.from(held);
+    yield Buffer.from(surrogate);
   }
 
   /** Lets other writes use the source, once its content is stored. */
   release(): void {
-    touched.delete(this.identity);
+    claimedSources.delete(this.claimed);
   }
 
   /** Ends a source that has been opened. */
   close(): void {
-    const { content, identity, iterator } = this;
+    const { content, claimed, iterator } = this;
     if (isNodeStream(content) && !this.hasEnded) content.destroy();
     new Promise((resolve) => resolve(iterator?.return?.())).catch(() => undefined);
     // The next iterator of an iterable may continue where this one has stopped.
-    if (touched.has(identity)) touched.add(content as object);
+    if (claimedSources.has(claimed)) claimedSources.add(content as object);
   }
 
   private open(): Chunks {
     const { content } = this;
-    if (touched.has(content as object)) throw alreadyRead();
+    if (claimedSources.has(content as object)) throw alreadyRead();
     if (isWebStream(content)) return this.claim(content, () => readerOf(content));
     const iterator = (content as AsyncIterable<unknown>)[Symbol.asyncIterator]();
     return this.claim(iterator, () => iterator);
   }
 
-  private claim(identity: object, open: () => Chunks): Chunks {
-    if (touched.has(identity)) throw alreadyRead();
-    this.mayBeEmpty = isWholeStream(identity);
+  private claim(claimed: object, open: () => Chunks): Chunks {
+    if (claimedSources.has(claimed)) throw alreadyRead();
+    this.mayBeEmpty = isKnownToBeUnread(claimed);
     this.iterator = open();
-    this.identity = identity;
-    touched.add(identity);
+    this.claimed = claimed;
+    claimedSources.add(claimed);
     return this.iterator;
+  }
+}
+
+/** Waits for the next chunk. The deadline of the operation does not limit this wait, but an abort ends it. */
+async function readNext(iterator: Chunks, operation: ClientOperation): Promise<IteratorResult<unknown>> {
+  const pending = Promise.resolve(iterator.next());
+  for (;;) {
+    const next = await operation.within(pending).finally(() => operation.checkAborted());
+    if (next !== undefined) return next;
   }
 }
 
@@ -117,8 +132,11 @@ function isWebStream(content: unknown): content is ReadableStream<unknown> {
   return Object.prototype.toString.call(content) === '[object ReadableStream]';
 }
 
-/** An exhausted iterator, a descriptor at its end and the output of a failed process all look like an empty stream. */
-function isWholeStream(source: object): boolean {
+/**
+ * Whether a source that yields nothing is really empty. An exhausted iterator, a descriptor at its end and the output
+ * of a failed process all look like an empty stream.
+ */
+function isKnownToBeUnread(source: object): boolean {
   if (Readable.isDisturbed(source as Readable)) return false;
   if (source instanceof ReadStream) return Boolean(source.path);
   return isNodeStream(source)
@@ -133,9 +151,9 @@ function attachTo(stream: Readable): Chunks {
   if (stream.readableDidRead && (stream.readableFlowing === true || stream.listenerCount('data') > 0))
     throw alreadyRead();
   const iterator = stream[Symbol.asyncIterator]();
-  // The stream emits `data` for each chunk that anyone reads, so the count reveals a second reader.
-  let unreceived = 0;
-  if (stream instanceof Readable) stream.on('data', () => (unreceived += 1));
+  // The stream emits `data` for each chunk that anyone reads. Subtracting our own chunks reveals a second reader.
+  let chunksReadByOthers = 0;
+  if (stream instanceof Readable) stream.on('data', () => (chunksReadByOthers += 1));
   let first: Promise<IteratorResult<unknown>> | undefined = iterator.next();
   first.catch(() => undefined);
   return {
@@ -143,8 +161,8 @@ function attachTo(stream: Readable): Chunks {
       const pending = first ?? iterator.next();
       first = undefined;
       const next = await pending;
-      if (next.done !== true) unreceived -= 1;
-      if (unreceived > 0) throw alreadyRead();
+      if (next.done !== true) chunksReadByOthers -= 1;
+      if (chunksReadByOthers > 0) throw alreadyRead();
       return next;
     },
   };

@@ -72,7 +72,9 @@ export class PeerResolver {
   isKnownById: (sender: Sender) => boolean = () => false;
   /** What this server says about itself in its report. */
   claim: () => ServerClaim | undefined = () => undefined;
-  private readonly accounts = new Map<NodeId, ReachabilityReport>();
+  /** The latest report of each peer. */
+  private readonly reports = new Map<NodeId, ReachabilityReport>();
+  /** The names of the servers that were reached under each id, newest first. */
   private readonly names = new Map<NodeId, readonly string[]>();
   /** The senders that the cluster file lists, whether or not they are members. */
   private readonly senders = new Set<NodeId>();
@@ -83,7 +85,7 @@ export class PeerResolver {
   /** The peers with a probe in flight. They get no second one, so that probes never add to an overload. */
   private readonly asking = new Set<NodeId>();
   /** The answers of the current round, oldest first. */
-  private answers: { readonly peer: NodeId; readonly account: ReachabilityReport; readonly atMs: number }[] =
+  private answers: { readonly peer: NodeId; readonly report: ReachabilityReport; readonly atMs: number }[] =
     [];
   /** Whether every server has reached every other. */
   private isComplete = false;
@@ -174,7 +176,7 @@ export class PeerResolver {
 
   /** Whether a peer of this cluster has, or accepts, the list of a new member whose address is not known here. */
   private isVouchedFor(list: string, roster: string): boolean {
-    return [...this.accounts].some(
+    return [...this.reports].some(
       ([id, theirs]) =>
         this.sameLists.has(`${id} ${theirs.roster}`) &&
         (theirs.roster === roster || theirs.sameLists.includes(list)),
@@ -189,9 +191,9 @@ export class PeerResolver {
 
   private async probe(peer: NodeId, isInDoubt: boolean): Promise<void> {
     this.asking.add(peer);
-    const account = await this.ask(peer, isInDoubt).then(parseReachabilityReport, () => undefined);
+    const report = await this.ask(peer, isInDoubt).then(parseReachabilityReport, () => undefined);
     this.asking.delete(peer);
-    if (account !== undefined) this.answers.push({ peer, account, atMs: this.nowMs() });
+    if (report !== undefined) this.answers.push({ peer, report, atMs: this.nowMs() });
     this.endRound();
   }
 
@@ -199,25 +201,25 @@ export class PeerResolver {
   private endRound(): void {
     const [first] = this.answers;
     if (first === undefined || (this.asking.size > 0 && this.nowMs() - first.atMs < GRACE_MS)) return;
-    for (const { peer, account } of this.answers) this.remember(peer, account);
+    for (const { peer, report } of this.answers) this.remember(peer, report);
     this.answers = [];
     this.compare();
   }
 
-  private remember(peer: NodeId, account: ReachabilityReport): void {
-    this.accounts.set(peer, account);
-    this.names.set(peer, [...new Set([account.name, ...(this.names.get(peer) ?? [])])].slice(0, NAMES_MAX));
+  private remember(peer: NodeId, report: ReachabilityReport): void {
+    this.reports.set(peer, report);
+    this.names.set(peer, [...new Set([report.name, ...(this.names.get(peer) ?? [])])].slice(0, NAMES_MAX));
   }
 
   private compare(): void {
-    for (const [id, theirs] of this.accounts) {
+    for (const [id, theirs] of this.reports) {
       const list = `${id} ${theirs.roster}`;
       const isSame = this.isSameCluster(theirs);
       if (isSame === true) this.sameLists.add(list);
       else if (isSame === false) this.sameLists.delete(list);
     }
-    const reports = this.members.peers.flatMap((peer) => this.accounts.get(peer) ?? []);
-    this.isComplete = [this.view, ...reports].every(isComplete);
+    const memberReports = this.members.peers.flatMap((peer) => this.reports.get(peer) ?? []);
+    this.isComplete = [this.view, ...memberReports].every(isComplete);
   }
 
   /** Undefined if the servers reached so far are not enough to decide. */
@@ -267,7 +269,7 @@ function parseReachabilityReport(text: string): ReachabilityReport | undefined {
     sameLists,
     addresses = [],
   } = (value ?? {}) as Partial<Record<keyof ReachabilityReport, unknown>>;
-  const isAccount =
+  const isReport =
     typeof name === 'string' &&
     typeof roster === 'string' &&
     Array.isArray(reached) &&
@@ -275,5 +277,5 @@ function parseReachabilityReport(text: string): ReachabilityReport | undefined {
     Array.isArray(sameLists) &&
     Array.isArray(addresses) &&
     addresses.every(Array.isArray);
-  return isAccount ? (value as ReachabilityReport) : undefined;
+  return isReport ? (value as ReachabilityReport) : undefined;
 }

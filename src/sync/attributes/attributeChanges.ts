@@ -31,69 +31,75 @@ interface ChangesOptions extends SyncedView {
   readonly leave: (file: LeftFile) => void;
 }
 
-/** Merges the attributes of one file or folder at a time, and applies the store's changes locally. */
+/**
+ * Merges the attributes of one file or folder at a time, and applies the store's changes locally.
+ *
+ * A merge has three inputs: the attributes on the disk, the line in the store, and the record of the last sync. The
+ * record holds what was then `stored` in the store and what was `seen` on the disk, which differ if the file system
+ * cannot hold a value. The attributes that this folder wants are the stored ones, with the local changes since then.
+ */
 export class AttributeChanges {
   constructor(
     private readonly options: ChangesOptions,
     private readonly view: AttributeView,
   ) {}
 
-  /** @param path ends with a slash for a folder @param theirs its line in the store */
-  settle(path: string, theirs: Attributes): Promise<Settlement> {
-    return path.endsWith('/') ? this.settleFolder(path, theirs) : this.settleFile(path, theirs);
+  /** @param path ends with a slash for a folder @param inStore its line in the store */
+  settle(path: string, inStore: Attributes): Promise<Settlement> {
+    return path.endsWith('/') ? this.settleFolder(path, inStore) : this.settleFile(path, inStore);
   }
 
   private async settleFile(name: string, line: Attributes): Promise<Settlement> {
-    const here = this.view.localAttributes.get(name);
+    const onDisk = this.view.localAttributes.get(name);
     const version = this.options.trees.remote.get(name)?.version;
-    if (here === undefined || version === undefined)
+    if (onDisk === undefined || version === undefined)
       return this.view.isInStore(name) || this.isAwaited(name, line)
         ? { line, seen: 'kept' }
         : { line: noAttributes, seen: 'gone' };
-    const known = this.options.state.attributes.get(name);
+    const record = this.options.state.attributes.get(name);
     // Ignore a time that refers to a version that does not exist yet, because that time would win every merge.
-    const theirs = (line.time?.version ?? 0) > version ? { mode: line.mode } : line;
-    let ours = attributesWanted(known, here);
+    const inStore = (line.time?.version ?? 0) > version ? { mode: line.mode } : line;
+    let wanted = attributesWanted(record, onDisk);
     if (this.view.shouldPublish(name)) {
       // The folder that uploaded the file may still publish its permissions, so this folder publishes its own last.
-      const isModeUnpublished = theirs.mode === undefined && theirs.time !== undefined;
-      ours = {
-        mode: ours.mode ?? (isModeUnpublished ? here.mode : undefined),
-        time: theirs.time?.version === version ? ours.time : here.time,
+      const isModeUnpublished = inStore.mode === undefined && inStore.time !== undefined;
+      wanted = {
+        mode: wanted.mode ?? (isModeUnpublished ? onDisk.mode : undefined),
+        time: inStore.time?.version === version ? wanted.time : onDisk.time,
       };
     }
-    const isAuthor = known !== undefined && known.seen.ms === undefined;
-    const last = known?.seen.mode ?? (isAuthor ? await this.options.state.usualMode() : here.mode);
-    const part = { isAuthor, isModeSet: here.mode !== last || known?.sent !== undefined };
-    const merged = mergeFile(known?.stored ?? noAttributes, ours, theirs, part);
+    const isAuthor = record !== undefined && record.seen.ms === undefined;
+    const previousMode = record?.seen.mode ?? (isAuthor ? await this.options.state.usualMode() : onDisk.mode);
+    const ownPart = { isAuthor, isModeSet: onDisk.mode !== previousMode || record?.sent !== undefined };
+    const merged = mergeFile(record?.stored ?? noAttributes, wanted, inStore, ownPart);
     const { time } = merged;
-    const isTimeNew = time?.version === version && !isEqual(time, ours.time) && time.ms !== here.time?.ms;
-    const mode = modeToSet(merged.mode, ours.mode, here.mode, FILE_MODE_MIN);
+    const isTimeNew = time?.version === version && !isEqual(time, wanted.time) && time.ms !== onDisk.time?.ms;
+    const mode = modeToSet(merged.mode, wanted.mode, onDisk.mode, FILE_MODE_MIN);
     if (mode === undefined && !isTimeNew)
-      return { line: merged, seen: { mode: here.mode, ms: here.time?.ms } };
+      return { line: merged, seen: { mode: onDisk.mode, ms: onDisk.time?.ms } };
     const mtimeMs = isTimeNew ? time.ms : undefined;
-    const taken = {
+    const nextRecord = {
       stored: {
-        mode: mode === undefined ? known?.stored.mode : theirs.mode,
-        time: isTimeNew ? theirs.time : known?.stored.time,
+        mode: mode === undefined ? record?.stored.mode : inStore.mode,
+        time: isTimeNew ? inStore.time : record?.stored.time,
       },
-      seen: { mode: mode ?? known?.seen.mode, ms: mtimeMs ?? known?.seen.ms },
+      seen: { mode: mode ?? record?.seen.mode, ms: mtimeMs ?? record?.seen.ms },
     };
-    return { line: merged, seen: await this.change(name, { mode, mtimeMs }, taken) };
+    return { line: merged, seen: await this.change(name, { mode, mtimeMs }, nextRecord) };
   }
 
   /** Whether a private file is about to be uploaded. Its sender has a record without permissions, and drops the line if the file is gone. */
   private isAwaited(name: string, line: Attributes): boolean {
-    const known = this.options.state.attributes.get(name);
-    if (known === undefined || known.seen.mode !== undefined) return precedesUpload(line);
-    return this.options.scan.files.has(name) && known.stored.mode === undefined && line.time === undefined;
+    const record = this.options.state.attributes.get(name);
+    if (record === undefined || record.seen.mode !== undefined) return precedesUpload(line);
+    return this.options.scan.files.has(name) && record.stored.mode === undefined && line.time === undefined;
   }
 
-  /** @param taken the record that is valid right after the change, in case the client is killed at that point */
+  /** @param nextRecord the record that is valid right after the change, in case the client is killed at that point */
   private async change(
     name: string,
     attributes: NewAttributes,
-    taken: KnownAttributes,
+    nextRecord: KnownAttributes,
   ): Promise<LocalAttributes | 'kept' | 'unsettled'> {
     const { files, state, scan, isDryRun } = this.options;
     const scanned = scan.files.get(name);
@@ -102,7 +108,7 @@ export class AttributeChanges {
     if (isDryRun || scanned === undefined || entry === undefined) return 'unsettled';
     const { size, inode, mtimeMs } = scanned.stat;
     const stamp = { size, inode, mtimeMs: attributes.mtimeMs ?? mtimeMs };
-    await state.beginPlacing(name, { ...entry, stamp }, taken);
+    await state.beginPlacing(name, { ...entry, stamp }, nextRecord);
     // The user may have changed the file since the scan.
     const stat = await this.attempt(name, () => files.setAttributes(name, attributes, scanned.stat));
     if (stat === undefined || stat === 'missing') return 'unsettled';
@@ -110,7 +116,7 @@ export class AttributeChanges {
     // The new ctime would hide an edit made since the scan, so the file is read again.
     state.restamp(name, { ...entry, stamp: undefined });
     const ms = syncedTimeMs(stat.mtimeMs);
-    const { stored, seen } = taken;
+    const { stored, seen } = nextRecord;
     state.setAttributes(name, {
       stored,
       seen: {
@@ -122,37 +128,37 @@ export class AttributeChanges {
     return { mode: stat.mode, ms };
   }
 
-  private async settleFolder(path: string, theirs: Attributes): Promise<Settlement> {
+  private async settleFolder(path: string, inStore: Attributes): Promise<Settlement> {
     const { state, scan } = this.options;
     const folder = path.slice(0, -1);
     if (scan.isIgnored(path)) {
       // Without this mark, nothing would show that the line still has to be applied once the ignore rule is removed.
       if (!state.attributes.has(path)) state.setIgnored(path, true);
-      return { line: theirs, seen: 'kept' };
+      return { line: inStore, seen: 'kept' };
     }
-    const here = this.view.localAttributes.get(path)?.mode;
-    const known = state.attributes.get(path);
-    const shouldPublish = this.view.shouldPublish(path) && theirs.mode === undefined;
-    const isOurs = here !== undefined && !(shouldPublish && !this.view.isNeeded(folder));
-    const wanted = shouldPublish ? here : attributesWanted(known, { mode: here }).mode;
-    const ours = isOurs ? wanted : undefined;
-    let mode = mergeFolder(known?.stored.mode, ours, theirs.mode);
-    if (this.view.isNeeded(folder)) mode ??= ours ?? theirs.mode;
+    const modeOnDisk = this.view.localAttributes.get(path)?.mode;
+    const record = state.attributes.get(path);
+    const shouldPublish = this.view.shouldPublish(path) && inStore.mode === undefined;
+    const wantsFolder = modeOnDisk !== undefined && !(shouldPublish && !this.view.isNeeded(folder));
+    const candidate = shouldPublish ? modeOnDisk : attributesWanted(record, { mode: modeOnDisk }).mode;
+    const wanted = wantsFolder ? candidate : undefined;
+    let mode = mergeFolder(record?.stored.mode, wanted, inStore.mode);
+    if (this.view.isNeeded(folder)) mode ??= wanted ?? inStore.mode;
     if (mode !== undefined) this.view.keep(path);
     const line = { mode };
-    if (here === undefined) {
+    if (modeOnDisk === undefined) {
       if (mode === undefined) return { line, seen: 'gone' };
       // The user has removed or renamed the folder since the contents were synced. The next sync deletes its files from
       // the store.
-      if (this.view.hasLostFiles(folder)) return { line: theirs, seen: 'unsettled' };
+      if (this.view.hasLostFiles(folder)) return { line: inStore, seen: 'unsettled' };
       const seen = await this.make(folder);
       return { line: seen === 'gone' ? noAttributes : line, seen };
     }
-    if (mode === undefined && (shouldPublish || known?.stored.mode !== undefined))
+    if (mode === undefined && (shouldPublish || record?.stored.mode !== undefined))
       return { line, seen: await this.remove(folder) };
-    const newMode = modeToSet(mode, ours, here, FOLDER_MODE_MIN);
-    if (newMode === undefined) return { line, seen: { mode: here } };
-    return { line, seen: await this.changeFolder(folder, here, newMode, theirs) };
+    const newMode = modeToSet(mode, wanted, modeOnDisk, FOLDER_MODE_MIN);
+    if (newMode === undefined) return { line, seen: { mode: modeOnDisk } };
+    return { line, seen: await this.changeFolder(folder, modeOnDisk, newMode, inStore) };
   }
 
   private async make(folder: string): Promise<'kept' | 'unsettled' | 'gone'> {
@@ -193,7 +199,7 @@ export class AttributeChanges {
 
   private async changeFolder(
     folder: string,
-    here: number,
+    modeOnDisk: number,
     mode: number,
     stored: Attributes,
   ): Promise<LocalAttributes | 'unsettled'> {
@@ -204,8 +210,10 @@ export class AttributeChanges {
       return 'unsettled';
     }
     await state.beginPlacing(path, null, { stored, seen: { mode } });
-    const stat = await this.attempt(folder, () => files.setAttributes(folder, { mode }, { mode: here }));
-    if (stat === 'refused') return { mode: here };
+    const stat = await this.attempt(folder, () =>
+      files.setAttributes(folder, { mode }, { mode: modeOnDisk }),
+    );
+    if (stat === 'refused') return { mode: modeOnDisk };
     if (stat === undefined || stat === 'missing') return 'unsettled';
     state.setAttributes(path, { stored, seen: { mode: stat.mode } });
     done({ kind: 'setAttributes', name: path });
@@ -240,10 +248,10 @@ export class AttributeChanges {
 /** The permissions to set here, undefined when there is nothing to change. */
 function modeToSet(
   merged: number | undefined,
-  ours: number | undefined,
-  here: number | undefined,
+  wanted: number | undefined,
+  modeOnDisk: number | undefined,
   least: number,
 ): number | undefined {
-  if (merged === undefined || merged === ours) return undefined;
-  return (merged | least) === here ? undefined : merged | least;
+  if (merged === undefined || merged === wanted) return undefined;
+  return (merged | least) === modeOnDisk ? undefined : merged | least;
 }
