@@ -53,6 +53,40 @@ export interface MeasuredReply<Part> {
   readonly length: number;
 }
 
+/** The encoded beginning of a reply. Without `rest`, it is the whole reply. */
+interface Collected<Part> {
+  readonly parts: NonNullable<Part>[];
+  readonly bytes: number;
+  readonly rest?: Iterator<Part>;
+}
+
+/** A reply that is being encoded. */
+class Draft<Part extends Step> {
+  readonly parts: NonNullable<Part>[] = [];
+  /** The length of `parts`. */
+  bytes = 0;
+  /** The memory that was requested for one slice; 0 while the reply is short enough to need none. */
+  reservedBytes = 0;
+  /** The part of `bytes` that this reservation covers. Later parts are counted one by one. */
+  coveredBytes = 0;
+  private started: Iterator<Part> | undefined;
+
+  constructor(private readonly produce: () => Iterable<Part>) {}
+
+  get iterator(): Iterator<Part> {
+    this.started ??= this.produce()[Symbol.iterator]();
+    return this.started;
+  }
+
+  /** Drops the parts, so that the next use of `iterator` starts from the beginning. The reservation stays. */
+  rewind(): void {
+    this.started?.return?.();
+    this.started = undefined;
+    this.parts.length = 0;
+    this.bytes = 0;
+  }
+}
+
 /** The shares of one reply: the objects that it is built from, the stored values that it refers to, and its bytes. */
 export class ReplyMemory {
   private shares: Shares | undefined;
@@ -192,65 +226,59 @@ export class ReplyMemory {
   private collect<Part extends Step>(
     produce: () => Iterable<Part>,
     wholeBytesMax: number,
-  ): Promise<{
-    readonly parts: NonNullable<Part>[];
-    readonly bytes: number;
-    readonly rest?: Iterator<Part>;
-  }> {
-    let iterator: Iterator<Part> | undefined;
-    const parts: NonNullable<Part>[] = [];
-    let bytes = 0;
-    /** The part of `bytes` for which the memory of the slice stands. */
-    let coveredBytes = 0;
-    let sliceBytes = 0;
+  ): Promise<Collected<Part>> {
+    const draft = new Draft(produce);
     return new Promise((resolve, reject) => {
-      const fail = (error: unknown): false => {
-        iterator?.return?.();
+      const fail = (error: unknown): void => {
+        draft.rewind();
         this.release();
         reject(errorOf(error));
-        return false;
       };
       const slice = (): boolean => {
         try {
-          this.requireClient();
-          iterator ??= produce()[Symbol.iterator]();
-          const next = iterator.next();
-          if (next.done === true) {
-            if (sliceBytes > 0) this.shares?.encoded.force(coveredBytes - sliceBytes);
-            this.dropAnswer();
-            resolve({ parts, bytes });
-            return false;
-          }
-          const part = next.value;
-          if (part === undefined || part.length === 0) {
-            this.pin();
-            return true;
-          }
-          parts.push(part);
-          const piece = pieceOf(part);
-          bytes += piece.length;
-          const isCovered = bytes <= Math.max(SLICE_BYTES, sliceBytes) || sliceBytes === 0;
-          if (isCovered) coveredBytes = bytes;
-          else if (!this.holdWhole('encoded', piece, bytes <= wholeBytesMax)) {
-            resolve({ parts, bytes, rest: iterator });
-            return false;
-          }
-          if (bytes <= FREE_REPLY_BYTES || sliceBytes > 0) return true;
-          this.pin();
-          sliceBytes = Math.max(bytes, this.sliceBytes);
-          const wait = this.add('encoded', sliceBytes);
-          if (wait === undefined) return true;
-          iterator.return?.();
-          iterator = undefined;
-          parts.length = bytes = 0;
-          wait.then(() => sliceQueue.add(slice), fail);
-          return false;
+          const outcome = this.encodePart(draft, wholeBytesMax);
+          if (outcome === undefined) return true;
+          if (outcome instanceof Promise) {
+            draft.rewind();
+            outcome.then(() => sliceQueue.add(slice), fail);
+          } else resolve(outcome);
         } catch (error) {
-          return fail(error);
+          fail(error);
         }
+        return false;
       };
       sliceQueue.begin(slice);
     });
+  }
+
+  /** Adds one part to the draft. Returns the result if the collection has ended, or else the wait for memory, if any. */
+  private encodePart<Part extends Step>(draft: Draft<Part>, wholeBytesMax: number): Collected<Part> | Wait {
+    this.requireClient();
+    const { iterator, parts, reservedBytes } = draft;
+    const next = iterator.next();
+    if (next.done === true) {
+      // Returns the unused part of the reservation.
+      if (reservedBytes > 0) this.shares?.encoded.force(draft.coveredBytes - reservedBytes);
+      this.dropAnswer();
+      return { parts, bytes: draft.bytes };
+    }
+    const part = next.value;
+    if (part === undefined || part.length === 0) {
+      this.pin();
+      return undefined;
+    }
+    parts.push(part);
+    const piece = pieceOf(part);
+    draft.bytes += piece.length;
+    const { bytes } = draft;
+    const isCovered = reservedBytes === 0 || bytes <= Math.max(SLICE_BYTES, reservedBytes);
+    if (isCovered) draft.coveredBytes = bytes;
+    else if (!this.holdWhole('encoded', piece, bytes <= wholeBytesMax))
+      return { parts, bytes, rest: iterator };
+    if (bytes <= FREE_REPLY_BYTES || reservedBytes > 0) return undefined;
+    this.pin();
+    draft.reservedBytes = Math.max(bytes, this.sliceBytes);
+    return this.add('encoded', draft.reservedBytes);
   }
 
   private *lengthOf(iterator: Iterator<NonNullable<Step>>): Sliced<number> {

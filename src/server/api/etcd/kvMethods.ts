@@ -93,21 +93,27 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
 }
 
 /** What is left of {@link SHORT_BYTES} in one response. */
-interface Allowance {
-  bytes: number;
+class Allowance {
+  private bytes = SHORT_BYTES;
+
+  /** Returns whether these bytes fit. They are deducted even if they do not, so that nothing fits after them. */
+  spend(bytes: number): boolean {
+    this.bytes -= bytes;
+    return this.bytes >= 0;
+  }
 }
 
 function* responseTo(
   { action, keys, count, more }: ActionAnswer,
   header: object,
-  allowance: Allowance = { bytes: SHORT_BYTES },
+  allowance = new Allowance(),
 ): Sliced<object> {
   if ('put' in action) {
     const [previous] = keys;
     if (previous === undefined) return { header };
     // The encodings leave out an empty value, so they must see it.
     const isEmpty = 'value' in previous.stored && previous.stored.value === '';
-    const isCopied = isEmpty || (allowance.bytes -= answerBytesOf(previous)) >= 0;
+    const isCopied = isEmpty || allowance.spend(answerBytesOf(previous));
     return { header, prev_kv: keyValueMessage(previous, isCopied ? 'copied' : 'inParts') };
   }
   const withValues = !('read' in action) || action.read.wants === 'values';
@@ -116,34 +122,49 @@ function* responseTo(
   return { header, deleted: count, prev_kvs: kvs };
 }
 
+/** The messages of these keys: an array if they are short, or else batches that are built while they are encoded. */
 function* listOf(
   keys: readonly KeyVersion[],
   withValues: boolean,
   allowance: Allowance,
 ): Sliced<readonly object[] | LongList> {
   const batches: Batch[] = [];
-  for (let next = 0; next < keys.length;) {
+  let next = 0;
+  while (next < keys.length) {
     const first = next;
-    let bytes = 0;
-    for (let key; (key = keys[next]) !== undefined; next += 1) {
-      const keyBytes = answerBytesOf(key, withValues);
-      if (next > first && bytes + keyBytes > BATCH_BYTES) break;
-      bytes += keyBytes;
-    }
-    const end = next;
+    const { end, bytes } = measureBatch(keys, first, withValues);
     const value = withValues ? (bytes > BATCH_BYTES ? 'inParts' : 'copied') : 'none';
     const batch: Batch = () => keys.slice(first, end).map((key) => keyValueMessage(key, value));
-    if (first === 0 && end === keys.length && (allowance.bytes -= bytes) >= 0) return batch();
-    if (batches.push(batch) % BATCHES_PER_SLICE === 1) yield;
+    const isWholeList = first === 0 && end === keys.length;
+    if (isWholeList && allowance.spend(bytes)) return batch();
+    batches.push(batch);
+    next = end;
+    if (batches.length % BATCHES_PER_SLICE === 1) yield;
   }
   return batches.length === 0 ? [] : new LongList(batches);
+}
+
+/** The batch that begins at `first`. It has at least one key, and further keys up to {@link BATCH_BYTES}. */
+function measureBatch(
+  keys: readonly KeyVersion[],
+  first: number,
+  withValues: boolean,
+): { readonly end: number; readonly bytes: number } {
+  let bytes = 0;
+  for (let end = first; ; end += 1) {
+    const key = keys[end];
+    if (key === undefined) return { end, bytes };
+    const keyBytes = answerBytesOf(key, withValues);
+    if (end > first && bytes + keyBytes > BATCH_BYTES) return { end, bytes };
+    bytes += keyBytes;
+  }
 }
 
 /** As in etcd, the header of an operation has only a revision, and that of a nested transaction is empty. */
 function* txnResponse(
   { succeeded, answers }: TxnAnswer,
   header: object,
-  allowance: Allowance = { bytes: SHORT_BYTES },
+  allowance = new Allowance(),
 ): Sliced<object> {
   const responses: object[] = [];
   for (const answer of answers)
