@@ -23,7 +23,6 @@ import {
   type ActionAnswer,
   type RangeAction,
   type TxnAnswer,
-  readsState,
   TxnAnswers,
   blindAnswer,
 } from './txnAnswers.js';
@@ -159,7 +158,8 @@ export class KeyRangeService {
     const result = await log.propose({ type: 'kvTxn', compare, success, failure }, context);
     const outcome = unlessObstacle(txnOutcomeIn(result));
     this.answered = Math.max(this.answered, outcome.revision);
-    if (!readsState(txn, outcome)) return blindAnswer(txn, outcome);
+    const blind = blindAnswer(txn, outcome);
+    if (blind !== undefined) return blind;
     try {
       if (state.revisions.current < outcome.revision) await log.readAfterWrite(context);
       const answer = buildAnswer(context.caller, (reserve) =>

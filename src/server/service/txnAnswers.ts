@@ -24,23 +24,29 @@ export interface TxnAnswer {
 
 const NOTHING: RangeResult = { keys: [], count: 0, more: false };
 
-/** False if the answers follow from the outcome alone, so that a follower need not have applied the transaction. */
-export function readsState({ success, failure }: Txn<RangeAction>, { branches }: TxnOutcome): boolean {
-  return !(branches.startsWith('1') ? success : failure).every(isBlindPut);
-}
-
-/** The answer for which {@link readsState} is false. */
+/**
+ * The answer if it follows from the outcome alone, so that a follower need not have applied the transaction. That holds
+ * for puts, and for the deletion of one key as the only operation, unless they ask for the previous values.
+ */
 export function blindAnswer(
   { success, failure }: Txn<RangeAction>,
-  { branches, revision }: TxnOutcome,
-): TxnAnswer {
+  { branches, revision, hasChanged }: TxnOutcome,
+): TxnAnswer | undefined {
   const succeeded = branches.startsWith('1');
-  const puts = (succeeded ? success : failure) as readonly RangeAction[];
+  const operations = succeeded ? success : failure;
+  const isDeletion = operations.length === 1 && operations.every(isBlindDeletion);
+  if (!isDeletion && !operations.every(isBlindPut)) return undefined;
+  const count = Number(isDeletion && hasChanged);
+  const actions = operations as readonly RangeAction[];
   return {
     revision,
     succeeded,
-    answers: puts.map((action) => ({ keys: NOTHING.keys, count: 0, more: false, action, revision })),
+    answers: actions.map((action) => ({ keys: NOTHING.keys, count, more: false, action, revision })),
   };
+}
+
+function isBlindDeletion(operation: RangeAction | Txn<RangeAction>): boolean {
+  return 'delete' in operation && operation.delete.end === undefined && operation.wantsPrevious !== true;
 }
 
 function isBlindPut(operation: RangeAction | Txn<RangeAction>): boolean {
