@@ -126,8 +126,14 @@ async def test_yields_a_lock_to_a_contender_that_has_queued_between_its_listing_
 def test_keeps_a_free_lock_after_an_unrelated_write_between_its_listing_and_its_transaction():
     watched, other = Watched(), surfstore.connect()
     watched.before = lambda path: path == "/transactions" and other.keys.set("elsewhere", "")
-    assert watched.plain.lock("verified", ttl=3600, timeout=0).release()
+    assert watched.plain.lock("verified", ttl=3600).release()
     assert (watched.requests["/feed"], watched.requests["/transactions"]) == (2, 1)
+
+
+def test_never_takes_the_name_ahead_of_its_turn_if_it_may_not_wait():
+    watched = Watched()
+    assert watched.plain.lock("once", ttl=3600, timeout=0).release()
+    assert watched.requests["/transactions"] == 2
 
 
 def test_reports_at_its_release_that_the_key_of_a_lock_was_replaced():

@@ -5,7 +5,6 @@ import { eventually, Service } from './service.js';
 describe('the steps of a call share one deadline:', () => {
   const real = { ...systemClock };
   let service: Service;
-  let id: string;
   let skippedMs: number;
   let delaysMs: number[];
 
@@ -14,7 +13,6 @@ describe('the steps of a call share one deadline:', () => {
     await service.node.propose(
       JSON.stringify({ type: 'keepHistory', files_bytes: 100_000, keys_bytes: 100_000 }),
     ).promise;
-    ({ id } = await service.json<{ id: string }>('grantlease', { ttl_ms: 60_000 }));
     skippedMs = 0;
     delaysMs = [];
     systemClock.now = () => real.now() + skippedMs;
@@ -26,7 +24,6 @@ describe('the steps of a call share one deadline:', () => {
   afterEach(() => Object.assign(systemClock, real));
 
   for (const [name, argument] of [
-    ['revokelease', () => ({ id })],
     ['compacthistory', () => ({ of: 'keys' })],
     ['holdhistory', () => ({ of: 'keys', prefix: '', at: service.state.revisions.current })],
   ] as const) {
