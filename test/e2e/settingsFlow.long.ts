@@ -1,5 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { expect } from 'chai';
 import {
   Cluster,
@@ -63,7 +66,7 @@ describe('settings, from a commit to running programs', function () {
     writeFileSync(
       join(cwd, 'nginx.conf'),
       `daemon off; pid pid; error_log stderr notice; events {}
-      http { access_log off; keepalive_timeout 0; ${paths.join(' ')} server { listen 127.0.0.1:${port}; include answer.conf; } }`,
+      http { access_log off; ${paths.join(' ')} server { listen 127.0.0.1:${port}; include answer.conf; } }`,
     );
     const nginx = new Program(['/usr/sbin/nginx', '-p', cwd, '-c', 'nginx.conf']);
     await until('nginx', () => nginx.stderr.includes('start worker process'), LONG_TIMEOUT_MS);
@@ -82,7 +85,11 @@ describe('settings, from a commit to running programs', function () {
     );
     const answers = new Set<string>();
     const ask = async () => {
-      const answer = await (await fetch(`http://127.0.0.1:${port}`)).text();
+      // A reload closes the connections that `fetch` would keep.
+      const [response] = (await once(get({ host: '127.0.0.1', port, agent: false }), 'response')) as [
+        IncomingMessage,
+      ];
+      const answer = await text(response);
       answers.add(answer);
       return answer;
     };
