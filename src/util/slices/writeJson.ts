@@ -8,7 +8,7 @@ export function* writeJson(value: unknown): Sliced<string> {
   if (isShort(value)) return JSON.stringify(value);
   // Concatenation copies nothing: the string is flattened once, when it is first read.
   let text = '';
-  for (const piece of jsonPieces(value)) {
+  for (const piece of longPieces(value)) {
     text += piece;
     yield;
   }
@@ -18,10 +18,14 @@ export function* writeJson(value: unknown): Sliced<string> {
 /** The text of {@link writeJson} in pieces, produced lazily, each ending with a whole character. */
 export function* jsonPieces(value: unknown): Pieces {
   if (isShort(value)) yield JSON.stringify(value);
-  else if (typeof value === 'string') yield* textPieces(value);
-  else if (writesOwnPieces(value)) yield* value.jsonPieces();
-  else if (Array.isArray(value)) yield* listPieces(value);
-  else yield* objectPieces(value as Readonly<Record<string, unknown>>);
+  else yield* longPieces(value);
+}
+
+/** For a value that is known to be long, because measuring it again would cost as much as writing a slice of it. */
+function longPieces(value: unknown): Pieces {
+  if (typeof value === 'string') return textPieces(value);
+  if (writesOwnPieces(value)) return value.jsonPieces();
+  return Array.isArray(value) ? listPieces(value) : objectPieces(value as Readonly<Record<string, unknown>>);
 }
 
 /** Whether the value is an object with its own `toJSON`, such as a `BinaryValue`. Parsed JSON holds no functions. */
@@ -41,7 +45,7 @@ function* listPieces(items: readonly unknown[]): Pieces {
     if ('short' in run) yield before + JSON.stringify(run.short).slice(1, -1);
     else {
       yield before;
-      yield* jsonPieces(run.long);
+      yield* longPieces(run.long);
     }
     before = ',';
   }
