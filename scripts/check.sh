@@ -32,6 +32,7 @@ sync-folders | build   | node lab/system/foldersMain.ts                     | tw
 sync-speed   | build   | bash scripts/radosgw.sh tsx lab/bench/syncSpeed.ts | the time of a sync, beside rclone and rsync
 follow-cost  | build   | node lab/bench/followCost.ts                       | the cost of a continuous backup, and the time of its restore
 lock-crowd   | build   | node lab/bench/lockCrowd.ts                        | the time in which 1,000 tasks of one client take one lock
+http-servers | sources | node lab/bench/httpServers.ts                      | the rates of our HTTP/1.1 and HTTP/2 servers, beside those of Node.js
 watch-cost   | build   | node lab/bench/watchCost.ts                        | the cost of one change in a watched folder, beside Syncthing
 grade-matrix | build   | node test/chaos/grade/matrixMain.ts                | grades right and broken servers, and checks the grades
 browser-runs | sources | node test/lab/playground/chromiumRunsMain.ts       | the Raft page gives the same runs in Chromium and Node.js
