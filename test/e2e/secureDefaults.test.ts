@@ -131,7 +131,7 @@ describe('the defaults of a server', function () {
         ['kv', 'get', base[0], 'k'],
         ['crash', base[0], '0'],
       ])
-        expect(await run(args, { SURFSTORE_CA: ca })).to.match(/^1 .*(?:notAllowed|no method)/);
+        expect(await run(args, { SURFSTORE_CA: ca })).to.match(/^1 .*(?:notAllowed|start it with --chaos-hooks)/);
     };
     for (let kept = 2 ** flags.length - 1; kept >= 0; kept -= 1) {
       const given = flags.filter((_flag, at) => (kept >> at) % 2 === 1).flat();
@@ -214,7 +214,7 @@ describe('surfstore setup', function () {
     const cluster = surfstore(['cluster', folder]);
     expect(await run(['health', '--wait', '60s'], env), cluster.stderr).to.match(/^0 healthy/);
     expect(readdirSync(join(directory, 'servers-data'))).to.deep.equal(['server0']);
-    expect(await run(['crash', '0'], env)).to.match(/^1 .*no method/);
+    expect(await run(['crash', '0'], env)).to.match(/^1 .*start it with --chaos-hooks/);
 
     const add = (...args: string[]) => callSurfstore(['token', 'add', directory, ...args]).output();
     // `health` makes the server read its tokens.

@@ -3,7 +3,7 @@ import { type FileInfo, type Moment, SurfStoreClient } from '../../client/index.
 import { requireCarried } from '../../client/cluster/values.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { isTombstone } from '../../protocol/hashLists.js';
-import { XmlRpcDouble } from '../../wire/xmlrpc/index.js';
+import { FAULT_CODES, XmlRpcDouble, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import { messageOf } from '../../util/errors.js';
 import {
   addOutputFlags,
@@ -110,7 +110,7 @@ export function faultCommands(program: Command): void {
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
       withClient(config, { timeout }, async (session) => {
         const id = await serverFor(which, session);
-        await session.client.crash(id);
+        await callHook(id, session.client.crash(id));
         print(`server ${id} is crashed`);
       }),
     );
@@ -125,7 +125,7 @@ export function faultCommands(program: Command): void {
         const servers = which === 'all' ? cluster.servers : [serverOf(cluster, which)];
         const failures: string[] = [];
         for (const { id } of servers) {
-          await client.restore(id).then(
+          await callHook(id, client.restore(id)).then(
             () => print(`server ${id} is up`),
             (error: unknown) => failures.push(messageOf(error)),
           );
@@ -133,6 +133,16 @@ export function faultCommands(program: Command): void {
         if (failures.length > 0) throw new CommandError(failures.join('; '));
       }),
     );
+}
+
+async function callHook(server: number, call: Promise<void>): Promise<void> {
+  try {
+    await call;
+  } catch (error) {
+    const fault = error instanceof Error ? error.cause : undefined;
+    if (!(fault instanceof XmlRpcFault) || fault.faultCode !== FAULT_CODES.METHOD_NOT_FOUND) throw error;
+    throw new CommandError(`server ${server} has no crash hooks; to offer them, start it with --chaos-hooks`);
+  }
 }
 
 function withClient(
