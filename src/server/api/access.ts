@@ -30,6 +30,8 @@ export type Needs = AccessLevel | `prefix ${Right}` | 'status';
 interface Lookup {
   readonly headers: IncomingHttpHeaders;
   readonly tokens: Tokens;
+  /** Equal requests share their `headers`, and a token may expire between two of them. */
+  readonly atMs: number;
   readonly holder: Principal | undefined;
 }
 
@@ -123,7 +125,6 @@ export class Access {
 
   /** Call when the tokens have changed. Aborts the streams and waiting calls that are no longer allowed. */
   reconsider(): void {
-    this.lastLookup = undefined;
     for (const [{ request, connection }, { principal, level }] of this.inFlight)
       if (!retains(this.holderOf(request.headers), principal, level)) connection.destroy();
     for (const follow of this.followers) follow();
@@ -147,11 +148,12 @@ export class Access {
   private holderOf(headers: IncomingHttpHeaders | undefined): Principal | undefined {
     const { current } = this.tokens;
     if (headers === undefined) return current.everybody;
-    const { lastLookup } = this;
-    if (lastLookup?.headers === headers && lastLookup.tokens === current) return lastLookup.holder;
+    const { lastLookup: last } = this;
+    const atMs = Date.now();
+    if (last?.headers === headers && last.tokens === current && last.atMs === atMs) return last.holder;
     const token = tokenIn(headers);
     const holder = token === undefined ? current.everybody : current.holderOf(token);
-    this.lastLookup = { headers, tokens: current, holder };
+    this.lastLookup = { headers, tokens: current, atMs, holder };
     return holder;
   }
 }

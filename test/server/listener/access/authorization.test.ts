@@ -217,6 +217,19 @@ describe('authorization', () => {
     }
   }
 
+  it('refuses a token from the moment it expires, also in a series of equal requests', async () => {
+    const expiresAt = (Math.floor(Date.now() / 1_000) + 2) * 1_000;
+    const line = `write,expires=${new Date(expiresAt).toISOString().replace('.000', '')} ${tokenOf('write')}`;
+    const access = new Access(
+      { current: parseTokens(`peer ${tokenOf('peer')}\n${line}`, 'tokens') },
+      () => undefined,
+    );
+    const headers = { authorization: `Bearer ${tokenOf('write')}` };
+    expect(access.allows(headers, 'write') || Date.now() >= expiresAt).to.equal(true);
+    await until('the token has expired', () => Date.now() >= expiresAt);
+    expect(access.allows(headers, 'write')).to.equal(false);
+  });
+
   it('serves a request that was given no level to peers only', async () => {
     expect(await statusOf(10, 'GET /forgotten', [bearer('operate')])).to.equal(404);
     expect(await statusOf(10, 'POST /a/x', [bearer('operate')])).to.equal(405);
