@@ -13,6 +13,7 @@ import math
 import select
 import socket
 import threading
+import types
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, TypeVar
@@ -142,9 +143,18 @@ def blocking(coroutine: Callable[P, Call[T]]) -> Callable[P, T]:
     def method(*args: P.args, **options: P.kwargs) -> T:
         return run(coroutine(*args, **options))
 
-    # Mocks and frameworks follow ``__wrapped__``, and would take the method for a coroutine function.
-    vars(method).update(coroutine=vars(method).pop("__wrapped__"), __signature__=inspect.signature(coroutine))
+    vars(method).update(coroutine=coroutine, __wrapped__=_declaration_of(coroutine))
     return method
+
+
+def _declaration_of(coroutine: Callable[..., object]) -> Callable[..., object]:
+    """A plain function with the same signature, and with the globals that its annotations need.
+
+    Mocks and frameworks follow ``__wrapped__``, and must not take a blocking method for a coroutine function.
+    """
+    declaration = types.FunctionType((lambda: None).__code__, coroutine.__globals__, coroutine.__name__)
+    vars(declaration).update(__signature__=inspect.signature(coroutine))
+    return declaration
 
 
 def coroutine_of(method: Callable[P, T]) -> Callable[P, Call[T]]:

@@ -9,7 +9,9 @@ import multiprocessing
 import pickle
 import select
 import signal
+import sys
 import threading
+import typing
 import weakref
 from unittest import mock
 
@@ -90,6 +92,15 @@ async def test_can_be_replaced_by_a_mock():
     assert await keys.get("k", timeout=1) == "v"
     raises(TypeError, lambda: keys.get("k", unknown=1).send(None))
     assert all(hasattr(aio.Files, name) for name in dir(surfstore.Files) if name[0] != "_")
+
+
+def test_has_methods_whose_annotations_can_be_resolved():
+    assert not inspect.iscoroutinefunction(inspect.unwrap(surfstore.Keys.get))
+    assert list(inspect.signature(surfstore.Keys.get).parameters)[:2] == ["self", "key"]
+    # Python 3.9 cannot evaluate a union that is written with ``|``.
+    if sys.version_info >= (3, 10):
+        for method in (surfstore.Keys.get, surfstore.Files.read, aio.Keys.get):
+            assert "at" in typing.get_type_hints(method)
 
 
 async def test_answers_after_a_burst_of_canceled_calls():
