@@ -127,7 +127,7 @@ class Renewed:
                 if turn:
                     timeout = await turn.wait_while_moving(self._connection.seconds_of(timeout))
                 self._end()
-                deleted = await self._send_revocation(self._connection, timeout)
+                deleted = await self._send_release(timeout)
                 if turn:
                     turn.arrive()
                 return deleted
@@ -168,6 +168,9 @@ class Renewed:
         finally:
             self._end()
         return done
+
+    async def _send_release(self, timeout: float | None) -> int | None:
+        return await self._send_revocation(self._connection, timeout)
 
     async def _send_revocation(self, connection: Connection, timeout: float | None) -> int | None:
         try:

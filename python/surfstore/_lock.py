@@ -53,6 +53,14 @@ class Lock(Renewed):
             await self._revoked.wait(BRIEF_SECONDS)
             raise
 
+    async def _send_release(self, timeout: float | None) -> int | None:
+        """Counts no key if one has changed, because a write that keeps the lease also ends the lock."""
+        began, query = time.monotonic(), {"keys": [step["key"] for step in self.fence]}
+        keys = (await self._connection.call("/records", query, timeout))["keys"]
+        deleted = await super()._send_release(timeout and began + timeout - time.monotonic())
+        is_intact = all(key["revision"] == step["ifRevision"] for key, step in zip(keys, self.fence))
+        return deleted if is_intact else 0
+
     def _describe(self) -> str:
         return f"the lock {self.name!r}" if self.revision else f"the place in the queue of {self.name!r}"
 

@@ -95,14 +95,15 @@ async def test_renews_a_crowd_of_locks_together():
     await until(lambda: not names("many-") and not threads())
 
 
-async def test_takes_and_releases_a_free_lock_with_three_writes_and_one_read():
+async def test_takes_and_releases_a_free_lock_with_three_writes_and_two_reads():
     watched = Watched()
     await watched.client.keys.delete("free")
     watched.requests.clear()
     assert watched.plain.lock("free", ttl=3600).release()
     async with watched.client.lock("free", ttl=3600) as lock:
         assert names("free") == [each["key"] for each in lock.fence]
-    assert watched.requests == dict.fromkeys(["/leases/grant", "/feed", "/transactions", "/leases/revoke"], 2)
+    paths = ["/leases/grant", "/feed", "/transactions", "/records", "/leases/revoke"]
+    assert watched.requests == dict.fromkeys(paths, 2)
     assert names("free") == []
 
 

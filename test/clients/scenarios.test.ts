@@ -245,6 +245,13 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     expect(await a.failure('files.write', [p, { a: 1 }])).to.equal('usage');
   },
 
+  async 'a release reports a write to the key that has kept its lease'(a, b, p) {
+    const lock = await a.open('lock', [p], { ttlMs: 600_000, value: 'a' });
+    await b.call('keys.update', [p, '+']);
+    expect(await lock.call('release')).to.equal(false);
+    await (await b.open('lock', [p], { deadlineMs: 0 })).call('release');
+  },
+
   async 'a token is limited to its prefix'(a) {
     expect(await a.failure('keys.set', ['elsewhere', 'v'])).to.equal('denied');
   },

@@ -118,7 +118,7 @@ describe('the waits of the client of connect()', function () {
             let requests = 0;
             gate.judge = (path) => {
               // A lock revokes its lease in the background, whatever has become of the call.
-              const isCleanUp = name === 'lock' || (name === 'lock.release' && requests > 0);
+              const isCleanUp = name === 'lock' || (name === 'lock.release' && gate.stopped > 0);
               if (isCleanUp && path === '/leases/revoke') return 'pass';
               return (requests += 1) >= place ? verdict : 'pass';
             };

@@ -221,10 +221,13 @@ class Contender {
     this.isHolder = true;
     const release: Lock['release'] = async (given = {}) => {
       const limits = requireOptions(given);
+      const wait = new LockWait(limits.deadlineMs ?? 0);
       keepAlive.end('was released');
       try {
+        const isIntact = await this.isIntact(limits);
         // A key that was replaced has left the lease, and stays.
-        return (await client.revokeLease(lease, limits)) >= fence.length;
+        const deleted = await client.revokeLease(lease, { ...limits, ...wait.limits(undefined) });
+        return isIntact && deleted >= fence.length;
       } catch (error) {
         if (isLeaseNotFound(error)) return false;
         await waitBriefly(this.revoke());
@@ -244,16 +247,19 @@ class Contender {
    * for it. It is sent as an ordinary call, because the reads of many locks would use up the permits of renewals.
    */
   private async checkKeys(): Promise<void> {
-    const { keys, fence, keepAlive } = this;
+    const { keepAlive } = this;
     const limits = { deadlineMs: this.options.ttlMs * USABLE_SHARE, signal: keepAlive.signal };
     this.isReadingKeys = true;
     // The next renewal repeats a read that has failed.
-    const records = await keys
-      .getRecords({ keys: fence.map(({ key }) => key) }, limits)
-      .catch(() => undefined);
+    const isIntact = await this.isIntact(limits).catch(() => true);
     this.isReadingKeys = false;
-    if (records?.keys.some(({ revision }, at) => revision !== fence[at]?.ifRevision) === true)
-      keepAlive.end(`is lost: ${KEY_LOST}`);
+    if (!isIntact) keepAlive.end(`is lost: ${KEY_LOST}`);
+  }
+
+  private async isIntact(limits: OperationOptions): Promise<boolean> {
+    const { keys, fence } = this;
+    const records = await keys.getRecords({ keys: fence.map(({ key }) => key) }, limits);
+    return records.keys.every(({ revision }, at) => revision === fence[at]?.ifRevision);
   }
 
   /** Also removes a key whose write is still in flight, because that write then fails. */

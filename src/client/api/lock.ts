@@ -75,7 +75,7 @@ export interface Lock {
    * Stops the renewals, and deletes the key unless it was replaced. If the call fails or is aborted, the client
    * keeps trying in the background for 30 s, or for 3 s once it is closed.
    *
-   * @returns false if the key had already expired, or was deleted or replaced
+   * @returns false if the key had already expired or changed
    */
   release(options?: OperationOptions): Promise<boolean>;
 }
