@@ -16,6 +16,8 @@ if [ -n "${_PACOTE_NO_PREPARE_:-}" ] && [ -L "$target" ] && [ "$target" -ef "$bu
   rm "$target"
   mkdir "$target"
   export npm_config_global=false npm_config_location=project
+  # npm refuses `--allow-scripts` within a project, whose list is in package.json.
+  unset npm_config_allow_scripts
   ensure_installed
 fi
 ensure_built
