@@ -26,6 +26,7 @@ describe('a global installation of the last commit from git', function () {
       prefix,
       '--prefer-offline',
       '--no-update-notifier',
+      `--allow-scripts=${url}`,
       url,
     );
     expect(lstatSync(join(prefix, 'lib', 'node_modules', 'surfstore')).isDirectory()).to.equal(true);
