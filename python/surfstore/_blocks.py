@@ -28,8 +28,13 @@ _AT_ONCE = 16
 #: Fewer blocks are uploaded together, unless the last ones took less than ``_QUICK_SECONDS``.
 _SLOWLY_AT_ONCE = 4
 _QUICK_SECONDS = 1
+#: The limit for all files of the process together, because each transfer takes a connection.
+_TRANSFERS_MAX = 64
 _HASHES_PER_QUESTION = 1_000
 _MARKS_OF_EMPTY: tuple[list[Any], ...] = ([], ["-1"], [-1], [hashlib.sha256().hexdigest()])
+
+#: The number of blocks that each running call is transferring.
+_transfers: dict[object, int] = {}
 
 
 def hash_of(block: bytes) -> str:
@@ -188,11 +193,21 @@ def _groups(items: Sequence[T], size: int) -> list[Sequence[T]]:
 
 
 async def _in_parallel(action: Callable[[Any], Call[T]], items: Sequence[Any]) -> list[T]:
-    if len(items) == 1:
-        return [await action(items[0])]
-    results = []
-    for outcome in await driver.get().gather(action, items):
-        if isinstance(outcome, BaseException):
-            raise outcome
-        results.append(outcome)
+    """A call never waits for the transfers of others. If there are many, it moves one block at a time."""
+    results: list[T] = []
+    call = object()
+    try:
+        while rest := items[len(results) :]:
+            _transfers[call] = 0
+            group = rest[: max(1, _TRANSFERS_MAX - sum(_transfers.copy().values()))]
+            _transfers[call] = len(group)
+            if len(group) == 1:
+                results.append(await action(group[0]))
+                continue
+            for outcome in await driver.get().gather(action, group):
+                if isinstance(outcome, BaseException):
+                    raise outcome
+                results.append(outcome)
+    finally:
+        _transfers.pop(call, None)
     return results

@@ -57,6 +57,14 @@ def no_threads():
     return mock.patch.object(threading.Thread, "start", side_effect=RuntimeError("can't start new thread"))
 
 
+async def test_opens_few_connections_for_many_files_at_once():
+    contents = {f"many/{number}": os.urandom(16 * 64 * 1024) for number in range(20)}
+    async with aio.connect() as client:
+        await asyncio.gather(*itertools.starmap(client.files.write, contents.items()))
+        assert await asyncio.gather(*map(client.files.read, contents)) == list(contents.values())
+        assert len(client._plain._connection.transport._idle) <= 64 + len(contents)
+
+
 async def test_serves_a_crowd_of_tasks_on_one_lock_with_few_threads():
     watched, served, inside = Watched(), [], []
 
