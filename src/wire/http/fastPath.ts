@@ -26,7 +26,7 @@ export interface FastPathOptions extends UnusualOptions {
 }
 
 /**
- * The HTTP fast path: serves simple requests directly on the socket, in half the time that node:http takes. Any other
+ * The HTTP fast path: serves simple requests directly on the socket, up to twice as fast as node:http. Any other
  * ("unusual") request is passed to node:http, one request at a time.
  *
  * The requests on a connection are served sequentially, and none is served after a response that closes it.
