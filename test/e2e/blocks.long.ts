@@ -289,7 +289,11 @@ describe('blocks on real servers', () => {
       expect(await shared.call(0, 'putblock', [block])).to.equal(true);
       expect(await shared.call(1, 'getblock', [hash])).to.deep.equal(block);
       expect(await shared.call(1, 'hasblocks', [[hash]])).to.deep.equal([hash]);
-      expect([...fake.objects.keys()]).to.deep.equal([`blocks/${hash.slice(0, 2)}/${hash}`]);
+      await until('the cluster has marked its prefix', () => fake.objects.has('blocks/clusters/in-memory'));
+      expect([...fake.objects.keys()]).to.have.members([
+        'blocks/clusters/in-memory',
+        `blocks/${hash.slice(0, 2)}/${hash}`,
+      ]);
       // A store that falls silent hides no other metric.
       fake.faultOf = () => ({ connection: 'silent' });
       const asked = fake.asked;
