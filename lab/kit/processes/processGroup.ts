@@ -9,6 +9,9 @@ export type ExitStatus = number | NodeJS.Signals;
 /** The destination of an output stream. A log file is appended to. */
 type Output = 'pipe' | 'inherit' | 'ignore' | { readonly logFile: string };
 
+/** Holds a command back until it has a watchdog, because this process may be killed between the two starts. */
+const AFTER_A_LINE = ['/bin/sh', '-c', 'read -r _ && exec "$@" </dev/null', 'sh'];
+
 interface SpawnOptions {
   readonly stdout: Output;
   readonly stderr: Output;
@@ -35,17 +38,17 @@ export class ProcessGroup {
   private wasKilled = false;
   private isEmpty = false;
 
-  constructor(
-    [file = '', ...args]: readonly string[],
-    { stdout, stderr, cwd, env, ipc, endsWithParent }: SpawnOptions,
-  ) {
+  constructor(command: readonly string[], { stdout, stderr, cwd, env, ipc, endsWithParent }: SpawnOptions) {
+    const [file = '', ...args] = endsWithParent === true ? [...AFTER_A_LINE, ...command] : command;
+    const input = endsWithParent === true ? 'pipe' : 'ignore';
     const outputs = [stdout, stderr].map((to) => (typeof to === 'string' ? to : openSync(to.logFile, 'a')));
     const channel = ipc === true ? (['ipc'] as const) : [];
-    this.child = spawn(file, args, { cwd, env, detached: true, stdio: ['ignore', ...outputs, ...channel] });
+    this.child = spawn(file, args, { cwd, env, detached: true, stdio: [input, ...outputs, ...channel] });
     for (const output of outputs) if (typeof output === 'number') closeSync(output);
     // A program that cannot be started has no pid, which `pid` and `isRunning` report.
     this.child.on('error', () => undefined);
     if (endsWithParent === true && this.child.pid !== undefined) this.watchdog = killAtExit(-this.child.pid);
+    this.child.stdin?.on('error', () => undefined).end('\n');
     // The system may reuse the id of an empty group, so no signal must be sent to it later.
     this.child.once('exit', () => {
       this.isEmpty = !this.signalGroup(0);
