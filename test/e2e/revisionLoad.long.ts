@@ -51,7 +51,8 @@ describe('revisions under load', function () {
         Promise.all(answers),
         client.transact([{ key: 'large', value: 'x'.repeat(2_000_000) }]),
       ]);
-      expect(texts.filter((text) => text.includes('large')).length).to.equal(1_000);
+      const others = new Set(texts.filter((text) => !text.includes('large')));
+      expect(texts.filter((text) => text.includes('large')).length, [...others].join('\n')).to.equal(1_000);
       expect(memoryMib(cluster.process(0).pid, 'VmHWM')).to.be.below(1024);
       expect(await post(cluster.port(0), path, body)).to.include('large');
     });
