@@ -131,7 +131,9 @@ describe('the defaults of a server', function () {
         ['kv', 'get', base[0], 'k'],
         ['crash', base[0], '0'],
       ])
-        expect(await run(args, { SURFSTORE_CA: ca })).to.match(/^1 .*(?:notAllowed|start it with --chaos-hooks)/);
+        expect(await run(args, { SURFSTORE_CA: ca })).to.match(
+          /^1 .*(?:notAllowed|start it with --chaos-hooks)/,
+        );
     };
     for (let kept = 2 ** flags.length - 1; kept >= 0; kept -= 1) {
       const given = flags.filter((_flag, at) => (kept >> at) % 2 === 1).flat();
