@@ -9,7 +9,12 @@ import { shellWord } from '../../src/util/shellWord.js';
 export async function runScript(script: string, options: ProgramOptions, onTerminal = false) {
   const terminal = ['python3', '-B', join(import.meta.dirname, 'python', 'terminal.py')];
   const shell = ['bash', '-c', `main=("$@"); surfstore() { "\${main[@]}" "$@"; }; ${script}`, 'bash'];
-  const program = new Program([...(onTerminal ? terminal : []), ...shell, ...surfstoreCommand], options);
+  // A terminal stands for a person, also when the tests run in CI.
+  const env = { ...(onTerminal && { CI: '' }), ...options.env };
+  const program = new Program([...(onTerminal ? terminal : []), ...shell, ...surfstoreCommand], {
+    ...options,
+    env,
+  });
   return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
 }
 
