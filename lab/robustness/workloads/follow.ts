@@ -160,7 +160,11 @@ class Backup {
       );
     }
     for (const read of prng.shuffle(restorable).slice(0, RESTORES)) await this.restore(read);
-    await this.run('check');
+    // Like the assignment's clients, the workload `files` stores no blocks.
+    await this.run(
+      'check',
+      ...(bed.plan.workloads.includes('files') ? ['--allow-hashes-without-blocks'] : []),
+    );
   }
 
   /** Other workloads can overrun the history, and a full disk discards it. */
