@@ -27,6 +27,8 @@ const NAMES = ['a', 'b', 'c', 'd/e', 'd/f'].map((name) => `follow/${name}`);
 const LEASE_TTL_MS = 3_600_000;
 const KEEP_MS = 20_000;
 const RESTORES = 50;
+/** The workloads that write files as the assignment's clients do, without storing their blocks. */
+const WITHOUT_BLOCKS = ['files', 'revisions', 'undo', 'authors', 'writes'];
 
 class FileClient extends Client {
   constructor(options: SurfStoreClientOptions) {
@@ -160,11 +162,8 @@ class Backup {
       );
     }
     for (const read of prng.shuffle(restorable).slice(0, RESTORES)) await this.restore(read);
-    // Like the assignment's clients, the workload `files` stores no blocks.
-    await this.run(
-      'check',
-      ...(bed.plan.workloads.includes('files') ? ['--allow-hashes-without-blocks'] : []),
-    );
+    const lacksBlocks = bed.plan.workloads.some((name) => WITHOUT_BLOCKS.includes(name));
+    await this.run('check', ...(lacksBlocks ? ['--allow-hashes-without-blocks'] : []));
   }
 
   /** Other workloads can overrun the history, and a full disk discards it. */
