@@ -28,7 +28,7 @@ const LEASE_TTL_MS = 3_600_000;
 const KEEP_MS = 20_000;
 const RESTORES = 50;
 /** The workloads that write files as the assignment's clients do, without storing their blocks. */
-const WITHOUT_BLOCKS = ['files', 'revisions', 'undo', 'authors', 'writes'];
+const WITHOUT_BLOCKS = ['files', 'undo', 'authors', 'writes'];
 
 class FileClient extends Client {
   constructor(options: SurfStoreClientOptions) {
