@@ -117,7 +117,7 @@ async function revert(config: string, name: string, flags: Flags): Promise<void>
 function requireCommit({ keys, byNote, partial, onlyRevisions }: Flags): void {
   if (keys !== true || byNote === undefined || (partial ?? onlyRevisions) !== undefined)
     throw new UsageError(
-      'give --to with the moment before the changes, which log --prefix shows; to undo a whole commit of keys, give --keys --by-note instead',
+      'give --to with the moment before the changes, which log --prefix shows; to undo a whole commit of keys, give --keys --by-note instead, without --partial or --only-revisions',
     );
 }
 
