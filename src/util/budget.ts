@@ -24,7 +24,7 @@ export interface Holder {
   readonly isPreferred?: boolean;
   /**
    * Whether to stop waiting. Without this method, a wait has no limit.
-   * @param stuckMs for how much of the wait neither the queue nor the client of a holder has moved
+   * @param stuckMs for how much of the wait neither the queue nor a holder nor its client has moved
    */
   givesUp?(waitedMs: number, stuckMs: number): boolean;
   /** The bytes that the client has moved so far; undefined unless the holder is waiting for its client. */
@@ -196,6 +196,11 @@ export class Budget {
     } finally {
       share.release();
     }
+  }
+
+  /** A holder has done a slice of its work. Many holders that take turns all finish late, but their queue is not stuck. */
+  noteProgress(): void {
+    if (this.waiterCount > 0) this.movedAtMs = performance.now();
   }
 
   evictAll(): void {

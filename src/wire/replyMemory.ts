@@ -253,7 +253,7 @@ export class ReplyMemory {
 
   /** Adds one part to the draft. Returns the result if the collection has ended, or else the wait for memory, if any. */
   private encodePart<Part extends Step>(draft: Draft<Part>, wholeBytesMax: number): Collected<Part> | Wait {
-    this.requireClient();
+    this.beginStep();
     const { iterator, parts, reservedBytes } = draft;
     const next = iterator.next();
     if (next.done === true) {
@@ -284,7 +284,7 @@ export class ReplyMemory {
   private *lengthOf(iterator: Iterator<NonNullable<Step>>): Sliced<number> {
     let length = 0;
     for (const part of { [Symbol.iterator]: () => iterator }) {
-      this.requireClient();
+      this.beginStep();
       length += Buffer.byteLength(part);
       yield;
     }
@@ -319,8 +319,12 @@ export class ReplyMemory {
     if (holder !== undefined) this.unpin = this.budgets.pinned.watch(this.referred, () => holder.evict?.());
   }
 
-  private requireClient(): void {
+  /** Ends the encoding if the client is gone. */
+  private beginStep(): void {
     if (this.owner.isReleased) throw this.owner.refusal(TOO_MUCH_UNREAD);
+    if (this.shares === undefined) return;
+    if (this.shares.objects.amount() > 0) this.budgets.answers.noteProgress();
+    if (this.shares.encoded.amount() > 0) this.budgets.replies.noteProgress();
   }
 
   private tryAdd(of: Kind, item: number | Piece): boolean {

@@ -165,8 +165,15 @@ export class Ticket {
     const first = work.next();
     if (first.done === true) return first.value;
     this.jobs += 1;
-    const rest = async (): Promise<Result> => inSlices(checkingEachSlice(work, check));
-    return (this.isPeer ? rest() : this.during(this.budgets.jobs, 1, rest)).finally(() =>
+    const { budgets, isPeer } = this;
+    const beginSlice = (): void => {
+      check();
+      if (isPeer) return;
+      budgets.jobs.noteProgress();
+      budgets.work.noteProgress();
+    };
+    const rest = async (): Promise<Result> => inSlices(checkingEachSlice(work, beginSlice));
+    return (isPeer ? rest() : this.during(budgets.jobs, 1, rest)).finally(() =>
       // The next job of the call begins in a later microtask.
       setImmediate(() => {
         this.jobs -= 1;
