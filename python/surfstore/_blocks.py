@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import io
+import os
 import re
 import sys
 import time
@@ -35,6 +36,8 @@ _MARKS_OF_EMPTY: tuple[list[Any], ...] = ([], ["-1"], [-1], [hashlib.sha256().he
 
 #: The number of blocks that each running call is transferring.
 _transfers: dict[object, int] = {}
+if sys.platform != "win32":
+    os.register_at_fork(after_in_child=_transfers.clear)
 
 
 def hash_of(block: bytes) -> str:

@@ -90,6 +90,23 @@ print(client.keys.get("count"))`);
       expect(output).to.equal('90');
     });
 
+    it('transfers one block of each further file beyond 64 blocks, which a forked process does not inherit', async () => {
+      const output = await run(`
+def transfer(action): surfstore._driver.run(surfstore._blocks._in_parallel(action, range(16)))
+begun, gate = threading.Semaphore(0), threading.Event()
+async def hold(_): begun.release(), gate.wait()
+for count in [16, 16, 16, 16, 1, 1]:
+    threading.Thread(target=transfer, args=[hold], daemon=True).start()
+    for _ in range(count): begun.acquire()
+print(sum(surfstore._blocks._transfers.values()), flush=True)
+if os.fork() == 0:
+    together = threading.Barrier(16)
+    async def meet(_): together.wait(10)
+    transfer(meet), os._exit(0)
+print(os.wait()[1])`);
+      expect(output).to.equal('66\n0');
+    });
+
     it('keeps a lock when a forked process exits, and refuses to use a released lock again', async () => {
       const output = await run(`
 with client, client.lock("forked") as lock:
