@@ -34,7 +34,8 @@ describe('a call that waits while the server works for others', () => {
   for (const name of ['replies', 'answers'] as const)
     it(`gets its share of the ${name} after a reply that is encoded slowly`, async () => {
       const budgets = createBudgets({ [name]: new Budget(1_000_000) });
-      const [first, second] = [ticketOf(budgets), ticketOf(budgets)];
+      const first = ticketOf(budgets);
+      const second = ticketOf(budgets);
       const take = ({ reply }: typeof first) =>
         name === 'replies' ? reply.awaitRoom(900_000) : reply.reserve(900_000);
       await take(first);
