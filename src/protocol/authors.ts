@@ -78,7 +78,7 @@ export function authorText(author: Author | undefined): string {
 
 /** Such as `token ci with the note "build 7"`. */
 export function filterText({ by, byKind, byNote }: AuthorFilter): string {
-  const who = [byKind, by].filter((word) => word !== undefined).join(' ') || 'anybody';
+  const who = [byKind, by].filter((word) => word !== undefined).join(' ') || 'any author';
   return byNote === undefined ? who : `${who} with the note ${JSON.stringify(byNote)}`;
 }
 

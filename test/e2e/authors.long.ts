@@ -157,7 +157,7 @@ describe('authors and notes', function () {
     expect(await authorsOf('keys', 'lib')).to.deep.equal([
       'token ann: ci',
       'token ann: ci',
-      `token ci: revert to ${to}, only anybody with the note "ci"`,
+      `token ci: revert to ${to}, only any author with the note "ci"`,
       'token ci',
     ]);
   });
