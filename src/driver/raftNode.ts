@@ -542,8 +542,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.lifecycle.state !== 'running') return;
     output.messages.forEach(deliver);
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
-    for (const index of output.entriesWanted) this.readEntries(index);
     this.applyAndSettle(output);
+    // Only now, because a state that has filled the heap leaves no room for further entries.
+    for (const index of output.entriesWanted) this.readEntries(index);
     if (this.replay !== undefined) this.followReplay(this.replay);
     if (output.leadershipTransferResult !== null) this.endLeadershipTransfer(output.leadershipTransferResult);
     if (input.type === 'snapshotStaged') this.snapshots.settled(input.snapshot);
@@ -552,7 +553,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private readEntries(from: number): void {
     const { entryReads, lifecycle } = this;
     const { epoch } = lifecycle;
-    if (entryReads.has(from)) return;
+    if (entryReads.has(from) || lifecycle.state !== 'running') return;
     entryReads.add(from);
     this.options.storage.reader?.read(from, (error, entries) => {
       if (error !== null) this.fail(error);

@@ -1,4 +1,6 @@
+import { mock } from 'node:test';
 import { expect } from 'chai';
+import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { errorKind } from '../support/calls.js';
 import { ManualCluster } from '../support/manualCluster.js';
 import { noSnapshots } from '../support/manualParts.js';
@@ -24,6 +26,8 @@ function readLocally(cluster: ManualCluster, id: number): { version?: number } {
 }
 
 describe('node: the replay of the stored log', () => {
+  afterEach(() => mock.reset());
+
   it('makes a local read of a sole voter wait for the whole log, and only once', async () => {
     const cluster = await restarted(1);
     const read = readLocally(cluster, 0);
@@ -68,6 +72,21 @@ describe('node: the replay of the stored log', () => {
     cluster.restore(1);
     await cluster.advance(2_000);
     expect(cluster.server(1).node.whenReplayed()).to.equal(undefined);
+  });
+
+  it('reads no further page after the state has refused an entry, as it does when the heap is full', async () => {
+    const cluster = await restarted(1);
+    const { disk, node } = cluster.server(0);
+    const read = mock.method(disk as any, 'read');
+    mock.method(ServiceState.prototype, 'apply', () => {
+      throw new Error('the heap is full');
+    });
+    const failure = await cluster.advance(3_000).catch(String);
+    expect([failure, node.status.lifecycle, read.mock.callCount()]).to.deep.equal([
+      'Error: the heap is full',
+      'failed',
+      0,
+    ]);
   });
 
   it('appends the writes of its time afterwards, in order', async () => {
