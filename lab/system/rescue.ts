@@ -161,14 +161,12 @@ export class Rescue {
     rmSync(join(root, largest), { recursive: true });
   }
 
-  /** Waits until the leader has dated all changes so far, and returns a time that stands for the present state. */
-  private async datedTime(): Promise<string> {
+  /** The timestamp of the last change. A later time could be too close to the next change to select the present state. */
+  private datedTime(): Promise<string> {
     // The attributes of the top folder are the last write of a sync.
-    const isDated = async (): Promise<boolean> =>
-      (await this.client.getVersions({ of: 'files', name: '.surfattributes', limit: 1 })).versions[0]
-        ?.time !== undefined;
-    await until('the history is dated', isDated, LONG_TIMEOUT_MS);
-    return new Date().toISOString();
+    const timestamp = async (): Promise<string | undefined> =>
+      (await this.client.getVersions({ of: 'files', name: '.surfattributes', limit: 1 })).versions[0]?.time;
+    return until('the history is dated', timestamp, LONG_TIMEOUT_MS);
   }
 
   private async revert(time: string): Promise<void> {
