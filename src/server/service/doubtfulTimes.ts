@@ -14,22 +14,23 @@ const POLL_MS = 50;
 
 /**
  * Refuses a time at which one of the selected names may have had either of two versions.
- * @param selected the revision that the timestamps select
  * @throws InputError
  */
-export async function requireCertainTime(
-  selected: number,
-  ...query: Parameters<typeof findDoubtfulChange>
-): Promise<void> {
+export async function requireCertainTime(...query: Parameters<typeof findDoubtfulChange>): Promise<void> {
+  const [selected, , , , at] = query;
   const revision = await findDoubtfulChange(...query);
   if (revision !== undefined)
     throw new InputError(
-      `${doubtfulTimeText(revision, String(query[3]))}, such as ${Math.min(selected, revision - 1)} or ${revision}`,
+      `${doubtfulTimeText(revision, String(at))}, such as ${Math.min(selected, revision - 1)} or ${revision}`,
     );
 }
 
-/** The newest change of a selected name that may belong on the other side of the time. */
+/**
+ * The newest change of a selected name that may belong on the other side of the time.
+ * @param selected the revision that the caller reads; a timestamp that is committed meanwhile may select a later one
+ */
 export async function findDoubtfulChange(
+  selected: number,
   state: ServiceState,
   of: NameSpace,
   isSelected: (name: string) => boolean,
@@ -39,7 +40,7 @@ export async function findDoubtfulChange(
   if (typeof at !== 'string') return undefined;
   const { current } = state.revisions;
   const find = (): Sliced<number | undefined> =>
-    state.reading(doubtfulChange(state, of, isSelected, Date.parse(at), current));
+    state.reading(doubtfulChange(state, of, isSelected, { timeMs: Date.parse(at), selected }, current));
   let revision = await inSlices(find());
   const isUndated = (): boolean => revision !== undefined && state[of].history.timeOf(revision) === undefined;
   if (isUndated()) {

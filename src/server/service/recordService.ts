@@ -75,7 +75,14 @@ export class RecordService {
       else referToRecords(context.caller, state.keys, page.records);
       // A busy prefix has a change close to every time, so a listing is not refused: it is the state of a revision.
       if (typeof query.at === 'string' && query.cursor === undefined) {
-        const revision = await findDoubtfulChange(state, query.of, selectorOf(query), query.at, context);
+        const revision = await findDoubtfulChange(
+          page.revision,
+          state,
+          query.of,
+          selectorOf(query),
+          query.at,
+          context,
+        );
         if (revision !== undefined) context.warn?.(doubtfulTimeText(revision, query.at));
       }
       return page;
