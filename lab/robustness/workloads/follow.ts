@@ -142,12 +142,14 @@ class Backup {
     const client = clientOf(bed, MetadataClient)();
     const hasCaughtUp = async (): Promise<boolean> => {
       if (this.restorable().at(-1) === reads.at(-1)) return true;
-      // After a gap, only the later revisions can be restored.
-      if (readCatalog(this.directory).periods.length > 1)
+      // After a gap, or a late first base, only the later revisions can be restored.
+      if (this.restorable().length === 0 || readCatalog(this.directory).periods.length > 1)
         reads.push(await client.getRecords({ files: NAMES, keys: NAMES }));
       return this.restorable().length > 0 && this.mayHaveGaps;
     };
-    await until('the follower catches up', hasCaughtUp, LONG_TIMEOUT_MS);
+    await until('the follower catches up', hasCaughtUp, LONG_TIMEOUT_MS).catch((error: unknown) =>
+      assert.fail([error, ...followers.map(({ stdout, stderr }) => stdout + stderr)].join('\n')),
+    );
     await followers.at(-1)?.kill();
     const restorable = this.restorable();
     if (!this.mayHaveGaps) {
