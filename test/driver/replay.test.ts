@@ -77,7 +77,7 @@ describe('node: the replay of the stored log', () => {
   it('reads no further page after the state has refused an entry, as it does when the heap is full', async () => {
     const cluster = await restarted(1);
     const { disk, node } = cluster.server(0);
-    const read = mock.method(disk as any, 'read');
+    const read = mock.method(disk as unknown as { read: () => void }, 'read');
     mock.method(ServiceState.prototype, 'apply', () => {
       throw new Error('the heap is full');
     });
