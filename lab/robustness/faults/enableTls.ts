@@ -5,7 +5,11 @@ import { needsDisks, type Fault } from './fault.js';
 export const enableTls: Fault = {
   planNeeds: { secure: false },
   prepare: needsDisks,
-  whyNot: ({ bed }) => (bed.access.isSecure ? 'the cluster has TLS already' : undefined),
+  whyNot({ bed }) {
+    if (bed.access.isSecure) return 'the cluster has TLS already';
+    const isOlder = bed.members.some((id) => bed.mains.get(id) !== bed.plan.main);
+    return isOlder ? 'an older release has another procedure' : undefined;
+  },
   async inject({ bed: { access, members }, operator, loads, say }) {
     const tokens = newTokens();
     await access.secrets.certs();
