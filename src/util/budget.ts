@@ -24,7 +24,7 @@ export interface Holder {
   readonly isPreferred?: boolean;
   /**
    * Whether to stop waiting. Without this method, a wait has no limit.
-   * @param stuckMs for how much of the wait neither the queue nor a holder nor its client has moved
+   * @param stuckMs for how much of the wait the queue, the holders and their clients have made no progress
    */
   givesUp?(waitedMs: number, stuckMs: number): boolean;
   /** The bytes that the client has moved so far; undefined unless the holder is waiting for its client. */

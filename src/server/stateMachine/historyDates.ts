@@ -36,7 +36,7 @@ export function revisionSurelyBefore(marks: readonly DateMark[], timeMs: number)
 
 /**
  * The ranges of revisions that {@link revisionAt} may have put on the wrong side of this time, newest first.
- * @param selected its result, which may come from before the last marks were added
+ * @param selected the revision that was selected for this time, possibly before the last marks were added
  */
 export function doubtfulRanges(
   marks: readonly DateMark[],
