@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { format, resolveConfig } from 'prettier';
 import { createProgram } from '../src/cli/program.js';
-import { pathOf } from '../src/cli/surfstoreCommand.js';
+import { pathOf } from '../src/cli/shared/commandPath.js';
 
 const page = join(import.meta.dirname, '..', 'docs', 'reference', 'commands.md');
 const [target = page] = process.argv.slice(2);

@@ -82,10 +82,13 @@ def read_text(path: str) -> str:
     with contextlib.suppress(UnicodeDecodeError):
         if b"\0" not in data:
             return data.decode("utf-8-sig")
-    command = f"iconv -f UTF-16 -t UTF-8 {shlex.quote(path)} > {shlex.quote(path + '.utf8')}"
+    name = f"./{path}" if path.startswith("-") else path
+    rest = f"-t UTF-8 {shlex.quote(name)} > {shlex.quote(name + '.utf8')}"
+    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
+        raise ConfigError(f"{path} is not UTF-8: it is UTF-16, so convert it with iconv -f UTF-16 {rest}")
     raise ConfigError(
-        f"{path} is not UTF-8: if it is UTF-16, convert it with {command}, "
-        "and otherwise name its encoding after -f, such as WINDOWS-1252"
+        f"{path} is not UTF-8: if it is Windows-1252, convert it with iconv -f WINDOWS-1252 {rest}, "
+        f"if it is UTF-16, with iconv -f UTF-16 {rest}, and otherwise name its encoding after -f"
     )
 
 

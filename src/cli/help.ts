@@ -1,7 +1,7 @@
 // The layout of --help: groups, summaries and examples.
 import type { Command } from 'commander';
 import { CLUSTER_HELP, CLUSTER_VARIABLE } from './shared/clusterArgument.js';
-import { pathOf } from './surfstoreCommand.js';
+import { pathOf } from './shared/commandPath.js';
 
 const COLUMNS_MAX = 100;
 

@@ -14,7 +14,7 @@ import { endExport } from './exchange/exportOutput.js';
 import { declareCommands } from './commands.js';
 import { arrangeHelp } from './help.js';
 import { SurfStoreCommand } from './surfstoreCommand.js';
-import { rememberCluster, startAdvice, withCluster } from './shared/advice.js';
+import { rememberCommand, startAdvice, withCluster } from './shared/advice.js';
 import { rememberTimeout } from './shared/defaultTimeout.js';
 import { clustersRead } from './shared/clusterArgument.js';
 
@@ -35,7 +35,7 @@ export async function createProgram(words: readonly string[] = []): Promise<Comm
         ),
     })
     .enablePositionalOptions()
-    .hook('preAction', (_program, command) => rememberCluster(command))
+    .hook('preAction', (_program, command) => rememberCommand(command))
     .hook('preAction', (_program, command) => rememberTimeout(command))
     .exitOverride();
   await declareCommands(program, words);

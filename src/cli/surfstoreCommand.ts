@@ -1,10 +1,12 @@
 import { Command, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { rememberFlags } from './shared/advice.js';
 import {
   CLUSTER_VARIABLE,
   looksLikeCluster,
   mayBeCluster,
   withDefaultCluster,
 } from './shared/clusterArgument.js';
+import { pathOf } from './shared/commandPath.js';
 
 /** The commands that users mean when they type those of similar programs. Commander suggests only by spelling. */
 const MEANT: Readonly<Record<string, readonly string[]>> = {
@@ -55,6 +57,7 @@ export class SurfStoreCommand extends Command {
   }
 
   override parseOptions(args: string[]): ParseOptionsResult {
+    rememberFlags(this);
     const { operands, unknown } = super.parseOptions(args);
     // These are --help or a wrong flag, and commander responds to them first.
     if (unknown.length > 0) return { operands, unknown };
@@ -69,11 +72,16 @@ export class SurfStoreCommand extends Command {
     const escapeAt = args.includes('--')
       ? operands.length - args.slice(args.indexOf('--') + 1).length
       : undefined;
-    // Without a prefix before it, `--` escapes the prefix.
-    if (programWords.has(this) && (escapeAt ?? 0) > (looksLikeCluster(operands[0] ?? '') ? 1 : 0)) {
-      if (escapeAt === operands.length) this.error('the command is missing after --');
-      programWords.set(this, operands.splice(escapeAt ?? 0));
-      return { operands: withDefaultCluster(this, operands), unknown };
+    if (programWords.has(this) && escapeAt !== undefined) {
+      // Without a prefix before it, `--` escapes the prefix, and only a second one begins the program.
+      const isEscape = escapeAt <= (looksLikeCluster(operands[0] ?? '') ? 1 : 0);
+      const programAt = isEscape ? operands.indexOf('--', escapeAt + 1) : escapeAt;
+      if (programAt > 0) {
+        const words = operands.splice(programAt).slice(isEscape ? 1 : 0);
+        if (words.length === 0) this.error('the command is missing after --');
+        programWords.set(this, words);
+        return { operands: withDefaultCluster(this, operands, isEscape ? escapeAt : undefined), unknown };
+      }
     }
     return { operands: withDefaultCluster(this, operands, escapeAt), unknown };
   }
@@ -95,9 +103,4 @@ export class SurfStoreCommand extends Command {
       ? `${problem}\n(Did you mean ${meant}?)`
       : message;
   }
-}
-
-/** The words that name a command after `surfstore`, such as `kv put`. */
-export function pathOf(command: Command): string {
-  return command.parent === null ? '' : `${pathOf(command.parent)} ${command.name()}`.trim();
 }

@@ -25,7 +25,7 @@ export interface ClusterAccess {
 export function completeCommands(text: string, { word, isFile, timeout = '' }: ClusterAccess): string {
   return text.replaceAll(QUOTED_OR_COMMAND, (found, name: string | undefined, at: number) => {
     const rest = text.slice(at + found.length);
-    if (name === undefined || rest.startsWith(` ${word} `)) return found;
+    if (name === undefined || `${rest} `.startsWith(` ${word} `)) return found;
     // These two commands take the new address from the file.
     const cluster = !isFile && /add|\bmove/.test(name) ? 'CLUSTER_FILE' : word;
     const lacksId = /^member (?!list)/.test(name) && !/^ \d/.test(rest);

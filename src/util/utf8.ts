@@ -5,12 +5,20 @@ import { shellWord } from './shellWord.js';
 export class EncodingError extends Error {
   override readonly name = 'EncodingError';
 
-  /** @param file a path, or `stdin` */
-  constructor(file: string) {
-    const files = file === 'stdin' ? '' : ` ${shellWord(file)} > ${shellWord(`${file}.utf8`)}`;
+  /**
+   * @param file a path, or `stdin`
+   * @param bytes its content, if that is at hand. Only a byte order mark tells the encoding
+   */
+  constructor(file: string, [first, second]: Uint8Array = new Uint8Array()) {
+    const path = file.startsWith('-') ? `./${file}` : file;
+    const isPipe = file === 'stdin' || file.startsWith('/dev/fd/') || file === '/dev/stdin';
+    const files = isPipe ? '' : ` ${shellWord(path)} > ${shellWord(`${path}.utf8`)}`;
+    const from = (encoding: string): string => `iconv -f ${encoding} -t UTF-8${files}`;
     super(
-      `${file} is not UTF-8: if it is UTF-16, convert it with iconv -f UTF-16 -t UTF-8${files}, ` +
-        'and otherwise name its encoding after -f, such as WINDOWS-1252',
+      (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff)
+        ? `${file} is not UTF-8: it is UTF-16, so convert it with ${from('UTF-16')}`
+        : `${file} is not UTF-8: if it is Windows-1252, convert it with ${from('WINDOWS-1252')}, ` +
+            `if it is UTF-16, with ${from('UTF-16')}, and otherwise name its encoding after -f`,
     );
   }
 }
@@ -25,6 +33,6 @@ export function utf8Text(bytes: Uint8Array, file: string, Refusal?: new (message
   } catch {
     // Refused below.
   }
-  const error = new EncodingError(file);
+  const error = new EncodingError(file, bytes);
   throw Refusal === undefined ? error : new Refusal(error.message);
 }

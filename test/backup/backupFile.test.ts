@@ -88,7 +88,7 @@ describe('a backup file', () => {
     'Latin-1': Buffer.from(TEXT, 'latin1'),
   }))
     it(`is refused when it was saved as ${how}`, async () => {
-      expect((await refusalOf(content)).message).to.match(/^FILE is not UTF-8: .* convert it with iconv/);
+      expect((await refusalOf(content)).message).to.match(/^FILE is not UTF-8: .* with iconv -f UTF-16/);
     });
 
   describe('that is corrupt', () => {

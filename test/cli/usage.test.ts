@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { endExport } from '../../src/cli/exchange/exportOutput.js';
 import { createProgram } from '../../src/cli/program.js';
-import { pathOf } from '../../src/cli/surfstoreCommand.js';
+import { pathOf } from '../../src/cli/shared/commandPath.js';
 import { messageOf } from '../../src/util/errors.js';
 
 const FILE = join(import.meta.dirname, '..', '..', 'myconfig.txt');
@@ -123,6 +123,9 @@ describe('command line: the default cluster', () => {
     [`put ${import.meta.filename} copy`, [DEFAULT, import.meta.filename, 'copy']],
     ['put other:2 a.txt', ['other:2', 'a.txt']],
     ['lock deploy -- echo one two', [DEFAULT, 'deploy', 'echo', 'one', 'two']],
+    ['lock db:5432 -- echo hi', [DEFAULT, 'db:5432', 'echo', 'hi']],
+    ['run -- db:5432/ app/ -- echo -- hi', [DEFAULT, 'db:5432/', 'app/']],
+    ['watch --keys -- db:5432 -- echo', [DEFAULT, 'db:5432']],
     [`lock ${FILE} deploy -- echo`, [FILE, 'deploy', 'echo']],
     ['sync folder 4096', [DEFAULT, 'folder', '4096']],
     ['transfer 2', [DEFAULT, '2']],

@@ -128,7 +128,7 @@ describe('the commands that vouch for a backup', function () {
       ]) {
         const { status, stderr } = await command('backup', ...args);
         expect([status, stderr.includes(`${path} is not UTF-8`)], stderr).to.deep.equal([1, true]);
-        conversion = /iconv [^,]+/.exec(stderr)[0];
+        conversion = /iconv -f UTF-16 [^,]+/.exec(stderr)[0];
       }
       expect(readdirSync(directory, { recursive: true })).to.deep.equal(listing);
       execSync(conversion);

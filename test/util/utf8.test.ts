@@ -21,9 +21,14 @@ describe('the text of a file', () => {
       expect(() => utf8Text(bytes, 'f')).to.throw(EncodingError, 'f is not UTF-8');
     });
 
-  it('is read after the conversion that the refusal names', () => {
-    const file = temporaryFile("Kim's file", Buffer.from('\ufeffKöln', 'utf16le'));
-    execSync(/iconv .*utf8'/.exec(new EncodingError(file).message)?.[0] ?? 'false');
-    expect(utf8Text(readFileSync(`${file}.utf8`), file)).to.equal('Köln');
-  });
+  for (const { encoding, bytes } of [
+    { encoding: 'Windows-1252', bytes: Buffer.from('Köln', 'latin1') },
+    { encoding: 'UTF-16', bytes: Buffer.from('\ufeffKöln', 'utf16le') },
+    { encoding: 'big-endian UTF-16', bytes: Buffer.from('\ufeffKöln', 'utf16le').swap16() },
+  ])
+    it(`is read after the first conversion that the refusal of ${encoding} names`, () => {
+      const file = temporaryFile("Kim's file", bytes);
+      execSync(/iconv .*?utf8'/.exec(new EncodingError(file, bytes).message)?.[0] ?? 'false');
+      expect(utf8Text(readFileSync(`${file}.utf8`), file)).to.equal('Köln');
+    });
 });

@@ -8,8 +8,8 @@ import { FILE_BYTES_MAX, splitContent } from '../../client/api/contents.js';
 import { type Moment, SurfStoreClient } from '../../client/index.js';
 import { codeOf, messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
-import { shellWord } from '../../util/shellWord.js';
 import { standardInput, treatOutputAs } from '../../process/stdio.js';
+import { retyped } from '../shared/advice.js';
 import {
   writeCommand,
   clientCommand,
@@ -30,6 +30,7 @@ import { withProgress } from '../shared/progress.js';
 
 interface Flags extends ClientFlags {
   readonly at?: Moment;
+  readonly allowEmpty?: boolean;
 }
 
 /** What `put` reads. */
@@ -47,10 +48,11 @@ export function contentCommands(program: Command): void {
   writeCommand(program, 'put', 'store the content of a file, replacing any stored file of that name')
     .argument('<file>', 'the file to read; - is stdin')
     .argument('[name]', 'its name in the store (default: the last part of its path)', newFileName)
+    .option('--allow-empty', 'store an empty file if stdin or a pipe is empty')
     .action(async (config: string, path: string, given: string | undefined, flags: Flags) => {
       if (path === '-' && given === undefined)
         throw new UsageError('stdin has no name: give the name to store it under after the -');
-      const source = await sourceAt(path);
+      const source = { ...(await sourceAt(path)), ...(flags.allowEmpty === true && { mayBeEmpty: true }) };
       await withContents(config, flags, (contents) => put(contents, given ?? basename(path), source));
     });
   clientCommand(program, 'cat', 'print the content of a file, verified against its hashes')
@@ -133,7 +135,7 @@ async function put(contents: FileContents, name: string, source: Source): Promis
       }
       if (bytes === 0 && !mayBeEmpty)
         throw new UsageError(
-          `the input is empty, so nothing was stored; to store an empty file, run: surfstore put ${devNull} ${shellWord(name)}`,
+          `the input is empty, so nothing was stored; if it may be empty, add --allow-empty; to store an empty file now, run: ${retyped({}, [devNull, name])}`,
         );
     }
     return contents.write(name, blocks());

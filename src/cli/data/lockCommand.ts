@@ -11,6 +11,7 @@ import {
   CommandError,
   parseTimeToLive,
   type Session,
+  UsageError,
   warn,
   withClientOf,
   writeCommand,
@@ -49,9 +50,12 @@ export function lockCommand(program: Command): void {
       '--value <text>',
       'the value of the key while the lock is held (default: host name and process id)',
     )
-    .action((config: string, key: string, words: string[], flags: LockFlags) =>
-      withClientOf(MetadataClient, config, flags, (session) => runLocked(session, key, words, flags)),
-    );
+    .action((config: string, key: string, rest: string[], flags: LockFlags) => {
+      // In `lock -- KEY -- COMMAND`, the first `--` escapes the key.
+      const words = rest[0] === '--' ? rest.slice(1) : rest;
+      if (words.length === 0) throw new UsageError('the command is missing after --');
+      return withClientOf(MetadataClient, config, flags, (session) => runLocked(session, key, words, flags));
+    });
 }
 
 async function runLocked(

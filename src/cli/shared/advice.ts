@@ -1,4 +1,6 @@
-// The commands that this process recommends reach the cluster in the same way as the command that it runs.
+// Builds the commands that this process recommends, so that they reach the same cluster as the command that it runs.
+// `retyped` repeats that command with changes, and `commandLine` writes another. `withCluster` completes the commands in
+// the messages of servers and shared modules. test/e2e/pastedAdvice.test.ts runs them all.
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { parseServerAddresses } from '../../client/cluster/addresses.js';
@@ -6,20 +8,71 @@ import { type ClusterAccess, completeCommands, pathWord, printableWord } from '.
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { clustersRead } from './clusterArgument.js';
+import { pathOf } from './commandPath.js';
 
 const PIPE = /^\/(?:dev\/(?:fd\/|stdin$)|proc\/self\/fd\/)/;
 
+/** Flags by their long names. `true` gives a flag without a value, and `false` or `undefined` leaves it out. */
+export type AdviceFlags = Readonly<Record<`--${string}`, string | boolean | undefined>>;
+
+type TypedFlag = readonly [name: string, value: AdviceFlags[`--${string}`]];
+
+const typedFlags = new WeakMap<Command, TypedFlag[]>();
+let running: Command | undefined;
 let given: { readonly config: string; readonly timeout: string } | undefined;
 
+/** Call before a command parses its flags, which keeps only their parsed values. */
+export function rememberFlags(command: Command): void {
+  const flags: TypedFlag[] = [];
+  typedFlags.set(command, flags);
+  for (const option of command.options)
+    command.on(`option:${option.name()}`, (value?: string) =>
+      flags.push([`--${option.name()}`, value ?? true]),
+    );
+}
+
 /** Call before the action of a command. Tokens come from the environment, so no advice contains one. */
-export function rememberCluster(command: Command): void {
+export function rememberCommand(command: Command): void {
   const config: unknown = command.processedArgs[0];
   const timeoutMs: unknown = command.getOptionValue('timeout');
   const hasTimeout = command.getOptionValueSource('timeout') === 'cli' && typeof timeoutMs === 'number';
+  running = command;
   given =
     ['config', 'server'].includes(command.registeredArguments[0]?.name() ?? '') && typeof config === 'string'
       ? { config, timeout: hasTimeout && timeoutMs > 0 ? ` --timeout ${timeoutMs / 1_000}s` : '' }
       : undefined;
+}
+
+/**
+ * The running command for a shell, as it was typed, except for these changes. It is not for commands that take a value or
+ * a program, because those may hold secrets.
+ *
+ * @param flags replace the typed flags of the same names
+ * @param operands those after the cluster, if the command takes one
+ */
+export function retyped(flags: AdviceFlags, operands?: readonly string[]): string {
+  if (running === undefined) throw new Error('no command is running');
+  const kept = (typedFlags.get(running) ?? []).filter(([name]) => !(name in flags));
+  const start = `surfstore ${pathOf(running)}${given === undefined ? '' : ` ${clusterAccess().word}`}`;
+  return lineOf(start, operands ?? running.args.slice(given === undefined ? 0 : 1), [
+    ...kept,
+    ...Object.entries(flags),
+  ]);
+}
+
+/** A command such as `kv delete` for a shell, with the cluster and the timeout of the running command. */
+export function commandLine(name: string, operands: readonly string[], flags: AdviceFlags = {}): string {
+  const { word, timeout = '' } = clusterAccess();
+  return lineOf(`surfstore ${name} ${word}${timeout}`, operands, Object.entries(flags));
+}
+
+function lineOf(start: string, operands: readonly string[], flags: readonly TypedFlag[]): string {
+  const flagWords = flags.flatMap(([name, value = false]) =>
+    typeof value === 'string' ? [name, value] : value ? [name] : [],
+  );
+  const needsEscape = operands.some((operand) => operand.startsWith('-') && operand !== '-');
+  const words = needsEscape ? [...flagWords, '--', ...operands] : [...operands, ...flagWords];
+  return [start, ...words.map(printableWord)].join(' ');
 }
 
 /** For a cluster argument, by default that of the running command. */

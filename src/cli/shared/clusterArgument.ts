@@ -21,6 +21,8 @@ export const FIND_MS = 3_000;
 /** Arguments that take any text, so that `user:42` may be meant for them. */
 const FREE_TEXT: readonly string[] = ['key', 'name', 'prefix'];
 const CLUSTER_FILE_NAME = /\.(?:txt|conf|config|cfg|ini|cluster)$|^(?:\.{1,2}|~|\/etc)\//i;
+/** A flag that stays behind `--` would be stored as a value. */
+const ESCAPE_ADVICE = 'put -- before it, and all flags before the --';
 /** A larger file is not read to find out whether it is a cluster file. */
 const CLUSTER_FILE_BYTES_MAX = 64 * 1_024;
 
@@ -146,12 +148,18 @@ export function withDefaultCluster(command: Command, operands: string[], escapeA
   const isFull = operands.length >= declared.length && declared.at(-1)?.variadic !== true;
   const mayBeText = FREE_TEXT.includes(declared[1]?.name() ?? '');
   const isGiven = !isShort && (isFull || (!isEscaped && namesCluster(first, mayBeText)));
-  if (isGiven) return operands;
+  if (isGiven === true) return operands;
+  // A guess could write to the wrong cluster, or send the token to a wrong host. In `lock NAME -- COMMAND`, there is no doubt.
+  if (isGiven === undefined && !(command.name() === 'lock' && escapeAt === 1))
+    throw new ConfigError(
+      `${shown(first)} may be a server or a name, because ${CLUSTER_VARIABLE} is set: for a name, ${ESCAPE_ADVICE}; ` +
+        `for a server, begin the command with ${CLUSTER_VARIABLE}=${shellWord(first)}`,
+    );
   // A cluster file that is missing or mistyped would silently send the write to the default cluster.
   if (mayBeText && !isShort && !isEscaped && mayBeMeantAsCluster(command, operands, escapeAt))
     throw new ConfigError(
       `${shown(first)} is not a cluster file: if it is the cluster, correct its path; if it is the ` +
-        `${declared[1]?.name() ?? ''} in the cluster of ${CLUSTER_VARIABLE}, put -- before it`,
+        `${declared[1]?.name() ?? ''} in the cluster of ${CLUSTER_VARIABLE}, ${ESCAPE_ADVICE}`,
     );
   return withCluster(cluster);
 }
@@ -169,7 +177,7 @@ export function refuseMistakenCluster(command: Command, prefix: string): void {
   const advice = isAddress ? 'omit it, because --from-backup needs no cluster' : 'correct its path';
   throw new ConfigError(
     `${shown(prefix)} ${isAddress ? 'looks like a server' : 'is not a cluster file'}, so it was taken as the prefix, and no name begins with it: ` +
-      `if it is the cluster, ${advice}; if it is the prefix, put -- before it`,
+      `if it is the cluster, ${advice}; if it is the prefix, ${ESCAPE_ADVICE}`,
   );
 }
 
@@ -194,18 +202,14 @@ function defaultCluster(): string {
   return process.env[CLUSTER_VARIABLE]?.trim() ?? '';
 }
 
-/** @throws ConfigError instead of a guess, which could write to the wrong cluster or send the token to a wrong host */
-function namesCluster(text: string, mayBeText: boolean): boolean {
+/** Undefined for text such as `user:42`, which may be an address or a name. */
+function namesCluster(text: string, mayBeText: boolean): boolean | undefined {
   if (text === defaultCluster() || isClusterFile(text)) return true;
   // A pipe from `<(...)` can be read only once.
   if (mayBeText && text.startsWith('/dev/')) return true;
   const [address] = parseServerAddresses(text) ?? [];
   if (address === undefined) return false;
-  if (!mayBeText || address.host === 'localhost' || isIP(address.host) !== 0) return true;
-  throw new ConfigError(
-    `${shown(text)} may be a server or a name, because ${CLUSTER_VARIABLE} is set: for a name, put -- before it; ` +
-      `for a server, begin the command with ${CLUSTER_VARIABLE}=${shellWord(text)} instead`,
-  );
+  return !mayBeText || address.host === 'localhost' || isIP(address.host) !== 0 ? true : undefined;
 }
 
 /** Also true for a cluster file with mistakes or in another encoding, which must be reported and not be taken for a name. */

@@ -1,7 +1,6 @@
-import { printableWord } from '../../config/advice.js';
 import type { Moment } from '../../protocol/history.js';
 import type { RevertRequest } from '../../revert/reverter.js';
-import { clusterAccess } from '../shared/advice.js';
+import { commandLine } from '../shared/advice.js';
 
 /** The arguments of `surfstore revert`. */
 export interface RevertArguments extends Partial<RevertRequest> {
@@ -14,7 +13,7 @@ export interface RevertArguments extends Partial<RevertRequest> {
 
 /** The complete command for a shell. */
 export function revertLine(revert: RevertArguments): string {
-  const flags = Object.entries({
+  return commandLine('revert', [revert.name], {
     '--prefix': revert.isPrefix,
     '--keys': revert.of === 'keys',
     '--overwrite-expiring': revert.overwritesExpiring,
@@ -29,8 +28,5 @@ export function revertLine(revert: RevertArguments): string {
     '--to': revert.to?.toString(),
     '--delete-newer': revert.deletesNewer,
     '--only-revisions': revert.onlyRevisions?.toString(),
-  }).flatMap(([flag, value = false]) => (typeof value === 'string' ? [flag, value] : value ? [flag] : []));
-  const words = revert.name.startsWith('-') ? [...flags, '--', revert.name] : [revert.name, ...flags];
-  const { word, timeout = '' } = clusterAccess();
-  return `surfstore revert ${word}${timeout} ${words.map(printableWord).join(' ')}`;
+  });
 }
