@@ -24,6 +24,15 @@ describe('blocks gc right after a deletion', function () {
     expect(collected).to.include({ status: 0, stderr: '' });
   });
 
+  it('is counted without a retention time in a dry run', async () => {
+    const { status, stdout } = await run(
+      'surfstore history keep --files-for 0s; surfstore blocks gc --dry-run',
+    );
+    expect(status).to.equal(0);
+    expect(stdout).to.include('would discard 1 old version');
+    await expectUndo();
+  });
+
   it('is refused without a retention time, by the command and by the server', async () => {
     await run('surfstore history keep --files-for 0s');
     const { status, stderr } = await run('surfstore blocks gc --grace 0s');
@@ -33,7 +42,7 @@ describe('blocks gc right after a deletion', function () {
       fetch(`http://127.0.0.1:${cluster.port(0)}/blocks/collection`, {
         method: 'POST',
         headers: { 'Content-Type': 'application/json' },
-        body: JSON.stringify({ collection: 'collection', epoch: 1, grace_ms: 0, ...body }),
+        body: JSON.stringify({ collection: 'collection', epoch: 2, grace_ms: 0, ...body }),
       });
     for (const name of ['begin', 'raise']) expect((await step({ step: name })).status).to.equal(200);
     expect(await (await step({ step: 'sweep' })).text()).to.include('files have no retention time');

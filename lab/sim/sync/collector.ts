@@ -87,6 +87,7 @@ export class Collector {
         },
         servers,
         0,
+        true,
       );
       return swept.every(({ problem }) => problem === undefined);
     } catch (error) {

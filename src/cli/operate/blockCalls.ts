@@ -40,7 +40,7 @@ type CollectionStep =
   | { readonly step: 'raise'; readonly epoch: number };
 
 /** The state of a collection on one server after a step. */
-interface CollectionState extends PrefixSharing {
+interface CollectionState {
   readonly epoch: number;
   /** Whether all servers share one store. In that case a sweep by any server is the whole collection. */
   readonly shared?: boolean;
@@ -49,7 +49,7 @@ interface CollectionState extends PrefixSharing {
 /** A sweep of the store of one server, or of the store that all share, which needs no epoch. */
 type SweepStep = { readonly grace_ms: number } & (
   | { readonly dry_run: true }
-  | { readonly collection: string; readonly epoch?: number; readonly discard_versions?: true }
+  | { readonly collection: string; readonly epoch?: number; readonly discard_versions?: boolean }
 );
 
 /** The result of a sweep. */
@@ -70,6 +70,9 @@ export class BlockCallError extends Error {
     super(message);
   }
 }
+
+/** A server has refused the request itself, so every other server would refuse it too. */
+export class RefusedCallError extends BlockCallError {}
 
 /**
  * Requests about blocks that a command sends to individual servers (docs/reference/blocks.md). A request
@@ -180,5 +183,6 @@ export class BlockCalls {
 }
 
 function refusal({ id }: ServerInfo, response: HttpResponse): BlockCallError {
-  return new BlockCallError(`server ${id}: ${reasonIn(response)}`);
+  const message = `server ${id}: ${reasonIn(response)}`;
+  return response.status === 400 ? new RefusedCallError(message) : new BlockCallError(message);
 }

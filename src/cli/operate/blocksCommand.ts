@@ -1,7 +1,6 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import type { ServerAddress } from '../../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
-import { GRACE_MS, NO_RETENTION, sharedPrefixWarning } from '../../protocol/blockCollection.js';
+import { GRACE_MS, sharedPrefixWarning } from '../../protocol/blockCollection.js';
 import { MetadataClient, type ServerInfo, SurfStoreClient } from '../../client/index.js';
 import { hashListToXml } from '../../protocol/hashListXml.js';
 import { CompactSet } from '../../util/compactSet.js';
@@ -138,9 +137,10 @@ function usageCells(usage: ServerUsage | string): string[] {
 async function collect(config: string, flags: CollectFlags): Promise<void> {
   const { grace, dryRun = false, discardVersions = false, output } = flags;
   const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
-  if (!discardVersions) await requireRetention(servers);
   await withCalls(async (calls) => {
-    const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
+    const swept = dryRun
+      ? await countGarbage(calls, servers, grace)
+      : await collectGarbage(calls, servers, grace, discardVersions);
     for (const { result } of swept)
       if (result?.otherClusters !== undefined)
         throw new CommandError(sharedPrefixWarning(result.otherClusters));
@@ -150,13 +150,6 @@ async function collect(config: string, flags: CollectFlags): Promise<void> {
     if (swept.some(({ result }) => result === undefined || result.failed !== undefined))
       process.exitCode = EXIT.failure;
   });
-}
-
-/** A server of release 0.9 does not refuse by itself. @throws CommandError */
-async function requireRetention(servers: readonly ServerAddress[]): Promise<void> {
-  const client = new MetadataClient({ servers });
-  const { files, files_for_ms } = await client.getHistory().finally(() => client.close());
-  if (files.bytes_max > 0 && files_for_ms === 0) throw new CommandError(NO_RETENTION);
 }
 
 function reportHold(swept: readonly SweepOutcome[]): void {

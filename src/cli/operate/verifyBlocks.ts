@@ -1,5 +1,4 @@
 import { randomBytes } from 'node:crypto';
-import { sharedPrefixWarning } from '../../protocol/blockCollection.js';
 import { CompactSet } from '../../util/compactSet.js';
 import { forEachOf, type Progress } from '../../util/concurrency.js';
 import { keyOf, keysIn } from '../../protocol/blocks.js';
@@ -7,7 +6,7 @@ import { copiesIn, homesOf, placementOf } from '../../protocol/placement.js';
 import { Failures } from '../../util/failures.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { messageOf } from '../../util/errors.js';
-import { BlockCallError, type BlockCalls, type ServerSweep } from './blockCalls.js';
+import { BlockCallError, type BlockCalls, RefusedCallError, type ServerSweep } from './blockCalls.js';
 import { blocksIn } from './folderBlocks.js';
 
 /** The number of blocks that are read at the same time. */
@@ -250,9 +249,6 @@ class Copies {
   }
 }
 
-/** Another cluster has marked the prefix of the object store. Nothing was changed. */
-class SharedPrefixError extends BlockCallError {}
-
 /** The calls of a collection. */
 type CollectionCalls = Pick<BlockCalls, 'step' | 'sweep'>;
 
@@ -280,31 +276,28 @@ export async function countGarbage(
  * based on earlier reports are refused. Finally, each server removes the blocks that no file needs and that it has not
  * recorded. A store that all servers share is collected by the first server that answers.
  *
- * Without a retention time, this discards all old versions of files, so the caller needs the operator's consent.
- *
- * @throws BlockCallError when no server answers, another collection is in progress, or the prefix is shared
+ * @param discardsVersions consent to discard all old versions of files if they have no retention time
+ * @throws BlockCallError when no server answers, another collection is in progress, or a server refuses the sweep
  */
 export async function collectGarbage(
   calls: CollectionCalls,
   servers: readonly ServerAddress[],
   graceMs: number,
+  discardsVersions: boolean,
 ): Promise<SweepOutcome[]> {
   const collection = randomBytes(12).toString('base64url');
-  const sweep = { collection, grace_ms: graceMs, discard_versions: true } as const;
+  const sweep = { collection, grace_ms: graceMs, discard_versions: discardsVersions };
   const begun: ServerAddress[] = [];
   const absent: SweepOutcome[] = [];
   let epoch = 0;
   for (const server of servers) {
     try {
       const state = await calls.step(server, { step: 'begin', collection });
-      // A server of release 0.9 reports them, but does not refuse the sweep.
-      if (state.otherClusters !== undefined)
-        throw new SharedPrefixError(sharedPrefixWarning(state.otherClusters));
       if (state.shared === true) return await sweepAll([server], () => calls.sweep(server, sweep));
       epoch = Math.max(epoch, state.epoch + 1);
       begun.push(server);
     } catch (error) {
-      if (error instanceof SharedPrefixError) throw error;
+      if (error instanceof RefusedCallError) throw error;
       absent.push({ server: server.id, result: undefined, problem: messageOf(error) });
     }
   }
@@ -312,12 +305,13 @@ export async function collectGarbage(
   if (first === undefined)
     throw new BlockCallError(absent.map(({ problem = '' }) => problem).join('; ') || 'there are no servers');
   await calls.step(first, { step: 'raise', epoch });
-  const swept = await sweepAll(begun, (server) => calls.sweep(server, { ...sweep, epoch }));
-  for (const server of begun) {
+  try {
+    const swept = await sweepAll(begun, (server) => calls.sweep(server, { ...sweep, epoch }));
+    return [...swept, ...absent].sort((a, b) => a.server - b.server);
+  } finally {
     // A server that has restarted in the meantime has no collection to end.
-    await calls.step(server, { step: 'end', collection }).catch(() => undefined);
+    for (const server of begun) await calls.step(server, { step: 'end', collection }).catch(() => undefined);
   }
-  return [...swept, ...absent].sort((a, b) => a.server - b.server);
 }
 
 /**
@@ -335,6 +329,7 @@ async function sweepAll(
       if (result.shared) return [{ server: server.id, result, problem: undefined }];
       swept.push({ server: server.id, result, problem: undefined });
     } catch (error) {
+      if (error instanceof RefusedCallError) throw error;
       swept.push({ server: server.id, result: undefined, problem: messageOf(error) });
     }
   }
