@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: SurfStore over HTTP
-  version: 1.0.0
+  version: 1.1.0
   description: |
     The answers of every server over plain HTTP, on the same port as XML-RPC at `/RPC2`.
 

@@ -1,4 +1,4 @@
-// The versions in a rolling upgrade: this one, and a model of release 0.9 whose cluster is still at a low feature level.
+// The versions in a rolling upgrade: this one, and a model of an older release, whose logs have a low feature level.
 import type { NodeListener } from '../../src/driver/listener.js';
 import type { RaftNodeOptions } from '../../src/driver/nodeOptions.js';
 import { RaftNode } from '../../src/driver/raftNode.js';

@@ -5,7 +5,7 @@ namespace: surfstore
 resources: [namespace.yaml, servers.yaml, init.yaml, backup.yaml]
 images:
   # Set newName to the image that you have built from packaging/Dockerfile.
-  - { name: surfstore, newName: surfstore, newTag: 1.0.0 }
+  - { name: surfstore, newName: surfstore, newTag: 1.1.0 }
 replicas:
   # One for each server in cluster.txt.
   - { name: surfstore, count: 3 }

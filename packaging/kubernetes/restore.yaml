@@ -28,7 +28,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: restore
-          image: surfstore:1.0.0
+          image: surfstore:1.1.0
           command: [sh, -ec]
           args:
             - |

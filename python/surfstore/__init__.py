@@ -24,7 +24,7 @@ from ._lease import Lease
 from ._lock import Lock
 from ._watch import Watch
 
-__version__ = "1.0.0"
+__version__ = "1.1.0"
 
 __all__ = [
     "Author",

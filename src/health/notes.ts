@@ -152,7 +152,7 @@ function notesOfResources(sample: Sample): string[] {
 /** Names the servers that differ from the most others: a token that was removed may still be valid there. */
 function notesOfTokens(up: readonly Sample[]): Note[] {
   const reports = (one: Sample, other: Sample): boolean =>
-    one.concerns.differingTokenPeers?.includes(other.id) === true;
+    one.concerns.differingTokenPeers.includes(other.id);
   const differences = up.map((one) => ({
     id: one.id,
     others: up.filter((other) => reports(one, other) || reports(other, one)).map(({ id }) => id),

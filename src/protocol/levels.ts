@@ -10,6 +10,6 @@ export const LEVEL_MIN = 6;
 export function describeFencing(requiredLevel: number): string {
   return (
     `runs an older release, and is refused because it lacks feature level ${requiredLevel}: start this release there; ` +
-    'to upgrade a cluster of such servers, roll it to release 0.9 first, or stop all servers and start this release on their directories'
+    'to upgrade a cluster of such servers, stop all servers and start this release on their directories'
   );
 }

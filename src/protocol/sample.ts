@@ -109,8 +109,8 @@ export interface AlertConditions {
   readonly isOpenToWrites: boolean;
   /** Whether other machines may send tokens without TLS. */
   readonly acceptsPlainTokens: boolean;
-  /** The peers whose tokens differ from this server's. Absent on a server of the previous release. */
-  readonly differingTokenPeers?: readonly number[];
+  /** The peers whose tokens differ from this server's. */
+  readonly differingTokenPeers: readonly number[];
   /** The lines of the token file that hold a guessable token. */
   readonly guessableTokenLines: readonly number[];
   /** The number of recent leader changes that were not leadership transfers. */

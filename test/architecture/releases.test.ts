@@ -4,15 +4,16 @@ import { expect } from 'chai';
 
 const root = join(import.meta.dirname, '..', '..');
 
-/** The replay of old entries and snapshots, the migration of LevelDB, and the wire form of old entries. */
-const READERS_OF_OLD_DATA = /^src\/server\/(?:stateMachine|upgrade\/leveldb|upgrade\/entryKinds)\b/;
+/** The replay of old entries and snapshots, the migration of LevelDB, and the forms of old entries and identities. */
+const READERS_OF_OLD_DATA =
+  /^src\/(?:server\/(?:stateMachine|upgrade\/leveldb|upgrade\/entryKinds)|raft\/types)\b/;
 /** Backups are written in the form of a lower level. */
 const BACKUP_FORM = /import \{ BACKUP_LEVEL \} from '[./]+stateMachine\/features\.js'/;
 
-/** Release 0.9 may be named, because a server runs beside it. */
+/** Release 1.0 may be named, because a server runs beside it. */
 const rules = {
-  'a release before 0.9':
-    /\b(?:releases?|versions?|surfstore) (?:[a-z]+ ){0,2}0\.[1-8]\b|\b(?:of|in|before|since) 0\.[1-8](?:[,;:]|\.(?:\s|$)| (?:or|and) )/i,
+  'a release before 1.0':
+    /\b(?:releases?|versions?|surfstore) (?:[a-z]+ ){0,2}0\.[1-9]\b|\b(?:of|in|before|since) 0\.[1-9](?:[,;:]|\.(?:\s|$)| (?:or|and) )/i,
   'a feature level below 6': /\blevels? [1-5]\b|\blevel\w* *(?:[<>]=?|[=!]==|:) *[1-5]\b/i,
   'the features of a level': /\bLEVEL_OF\b|\bhasFeature\b|\blevel\.has\(|stateMachine\/features\.js/,
 };

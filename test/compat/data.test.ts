@@ -32,7 +32,7 @@ import {
 const flags = [...quickElections, '--cluster-name', 'compat'];
 
 /** These clusters were created with the default history, and were packed before a client read its settings. */
-const WITH_DEFAULT_HISTORY = ['28ad4da', '7bee055', '310bcdb', 'ab915b8', '4ed513a'];
+const WITH_DEFAULT_HISTORY = ['28ad4da', '7bee055', '310bcdb', 'ab915b8', '4ed513a', '42bda97'];
 const DEFAULT_HISTORY_BYTES = 16 * 1024 * 1024;
 
 /** A server completes a checksum of its results after this many entries. */
@@ -59,6 +59,8 @@ for (const commit of releasesWithData())
     beforeEach(async () => {
       cluster = await Cluster.prepare(3, flags, { durable: true, inProcess: true });
       unpackData(commit, join(cluster.dataDir(0), '..'));
+      // The story has used tokens, and these servers have none.
+      for (const id of cluster.ids) rmSync(join(cluster.dataDir(id), 'needs-tokens'), { force: true });
     });
     afterEach(stopEverything);
 

@@ -6,7 +6,7 @@
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type * as Library from '../../src/client/index.js';
@@ -387,7 +387,7 @@ async function keepRaisedLevel(
     return clusterLevel === 0 ? undefined : Number(clusterLevel);
   });
   const [behind = -1, replaced = -1] = cluster.others(leader);
-  await run('forget', cluster.configFile, '--older-than', '0s');
+  await run('forget', cluster.configFile, '--older-than', '0s', '--ignore-retention');
   const holder = await clientOfRelease(cluster);
   const writers = await Promise.all(authors.map((each) => clientOfRelease(cluster, each)));
   const useLevel = async (prefix: string): Promise<void> => {
@@ -417,6 +417,9 @@ async function keepRaisedLevel(
     writeFileSync(join(synced, name), `the content of ${name}\n`);
     await story.block(`the content of ${name}\n`);
   }
+  await run('sync', cluster.configFile, synced);
+  // A copy of the folder would send the permissions of a file that has none in the store.
+  chmodSync(join(synced, 'with a block'), 0o640);
   await run('sync', cluster.configFile, synced);
   story.keys.add('surfstore/cluster');
 

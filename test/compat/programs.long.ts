@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { join } from 'node:path';
 import type { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
-import { Cluster, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
-import { newToken } from '../../lab/cluster/secrets.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { crashLeadersUnder } from '../support/crashingLeaders.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { LAST_RELEASE } from '../../lab/robustness/faults/upgrade.js';
@@ -94,15 +93,6 @@ describe('programs of the last release with servers of this one', function () {
         if (writer % 2 === 0)
           expect(await run('get', file, `file${writer}`)).to.equal(`0 ${count}\nh${count}\n`);
         else expect(await run('kv', 'get', file, `key${writer}`)).to.equal(`0 ${JSON.stringify(written)}\n`);
-      }
-    });
-
-    it('refuses a token with an expiry, instead of ignoring its end', async () => {
-      for (const first of ['write', 'write:keys=a/']) {
-        const text = `peer ${newToken()}\n${first},expires=2030-01-31T00:00:00Z ${newToken()} ci\n`;
-        expect(
-          await run('server', cluster.configFile, '0', '--tokens', temporaryFile('tokens', text)),
-        ).to.match(/^2 .*tokens:2: /);
       }
     });
 

@@ -100,6 +100,8 @@ export function pack(commit: string, archive: Archive, root: string): void {
     '--group=0',
     '--numeric-owner',
     '--sparse',
+    // Only this format keeps the fractions of a second, which a tree syncs.
+    '--format=posix',
   ];
   execFileSync('tar', [...options, '-czf', join(target, archive), '-C', root, ...readdirSync(root).sort()]);
 }

@@ -35,8 +35,8 @@ describe('contract.txt', function () {
     expect(linesOnlyIn(contract, new Map([['Words', ['--b']]]))).to.have.length(2);
   });
 
-  it('loses a line only if the changelog quotes it', () => {
+  it('loses a line only if its change is accepted', () => {
     const contract = new Map([['Flags', ['--a', '--b']]]);
-    expect(brokenLines(contract, new Map(), '```\n--a\n--bb\n```')).to.deep.equal(['--b']);
+    expect(brokenLines(contract, new Map(), '--a\n--bb\n')).to.deep.equal(['--b']);
   });
 });

@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { root } from '../../lab/cluster/program.js';
 
 /** The promises to programs and data: lines of text by heading. */
 export type Contract = ReadonlyMap<string, readonly string[]>;
@@ -9,7 +8,7 @@ export const contractFile = join(import.meta.dirname, 'contract.txt');
 
 const INTRODUCTION = `What programs and data can rely on, line by line. docs/reference/guarantees.md says what it means.
 
-Made from the product by \`npm run contract\`, which removes a line only if CHANGELOG.md names it. \`npm test\` compares.
+Made from the product by \`npm run contract\`, which removes a line only if accepted.txt lists it. \`npm test\` compares.
 `;
 
 export function parseContract(text: string): Contract {
@@ -37,14 +36,14 @@ export function linesOnlyIn(contract: Contract, other: Contract): string[] {
   });
 }
 
-/** The lines that the product no longer keeps, although the changelog does not quote them. */
+/** The lines that the product no longer keeps, although their change is not accepted. */
 export function brokenLines(
   contract: Contract,
   product: Contract,
-  changelog = readFileSync(join(root, 'CHANGELOG.md'), 'utf8'),
+  accepted = readFileSync(join(import.meta.dirname, 'accepted.txt'), 'utf8'),
 ): string[] {
-  const quoted = new Set(changelog.split('\n'));
-  return linesOnlyIn(contract, product).filter((line) => !quoted.has(line));
+  const listed = new Set(accepted.split('\n'));
+  return linesOnlyIn(contract, product).filter((line) => !listed.has(line));
 }
 
 /** The message about lines that the product no longer keeps. */
@@ -52,7 +51,7 @@ export function brokenText(lines: readonly string[]): string {
   return `Users rely on these lines of test/contract/contract.txt, and the product no longer keeps them:
 
 ${lines.map((line) => `    ${line}\n`).join('')}
-If users gain by the change, give its upgrade step in CHANGELOG.md, quote each of these lines there in a block, and run
-\`npm run contract\`.
+If users gain by the change, give its upgrade step in CHANGELOG.md, add each of these lines to
+test/contract/accepted.txt, and run \`npm run contract\`.
 `;
 }

@@ -10,7 +10,7 @@ import {
 } from './contract.js';
 import { contractOfProduct } from './product.js';
 
-// Writes contract.txt from the product, unless the product has lost a line that the changelog does not name.
+// Writes contract.txt from the product, unless the product has lost a line that accepted.txt does not list.
 
 const contract = parseContract(readFileSync(contractFile, 'utf8'));
 const product = await contractOfProduct();

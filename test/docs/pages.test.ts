@@ -67,7 +67,7 @@ describe('documents: their form', () => {
   });
 
   it('mentions earlier releases only in the changelog, the guarantees and the page about upgrading', () => {
-    const mentioning = pages.filter(({ text }) => /releases?\s0\.\d|feature\slevel\s\d/i.test(text));
+    const mentioning = pages.filter(({ text }) => /releases?\s\d\.\d|feature\slevel\s\d/i.test(text));
     expect(mentioning.map(({ path }) => path)).to.deep.equal([
       'CHANGELOG.md',
       'docs/reference/guarantees.md',
@@ -82,11 +82,7 @@ describe('documents: their form', () => {
 
   it('has no commands in blocks that are only shown', () => {
     const commands = /^(?:\$ |npm |npx |curl |surfstore |node |\.\/run-server|python)/m;
-    // The changelog quotes lines of the contract, some of which begin with a command.
-    const hidden = blocks.filter(
-      ({ page: path, language, text }) =>
-        path !== 'CHANGELOG.md' && SHOWN.includes(language) && commands.test(text),
-    );
+    const hidden = blocks.filter(({ language, text }) => SHOWN.includes(language) && commands.test(text));
     expect(hidden.map(at)).to.deep.equal([]);
   });
 

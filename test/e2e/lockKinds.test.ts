@@ -1,4 +1,4 @@
-// Every lock excludes those of other programs: etcd's, and the lock of the last release, which takes only the key NAME.
+// Every lock excludes those of other programs: etcd's, and those of the last release.
 import { spawnSync } from 'node:child_process';
 import { expect } from 'chai';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
@@ -45,7 +45,7 @@ describe('a lock beside the locks of other programs', function () {
     expect(await client.lock(name, { ttlMs, deadlineMs: 0 }).catch(isConflict)).to.equal(true);
   }
 
-  it("waits for the last release's plain lock, and gets a higher token", async () => {
+  it("waits for the last release's lock, and gets a higher token", async () => {
     const holder = command('first', [], 'echo $SURFSTORE_REVISION; exec sleep 50', lastReleaseMain);
     const token = Number(await holder.firstLine());
     await expectBusy('first');
@@ -53,7 +53,7 @@ describe('a lock beside the locks of other programs', function () {
     expect(lock.revision).to.be.above(token);
   });
 
-  it("keeps the last release's plain lock waiting, and has its token in the key of its name", async () => {
+  it("keeps the last release's lock waiting, and has its token in the key of its name", async () => {
     const holder = command('second', [], 'echo $SURFSTORE_REVISION; exec sleep 50');
     const token = Number(await holder.firstLine());
     const attempt = command('second', ['--wait', '0s'], 'echo ran', lastReleaseMain);

@@ -54,18 +54,13 @@ describe('a cluster in memory whose majority is killed and restarted', function 
     });
 
   it('gives an old ETag no match', async () => {
-    const putWithRevision = async (value: string): Promise<void> => {
-      // Release 0.9 has no ETags until a client has asked for revisions, and would fail here for that reason alone.
-      await cluster.call(0, 'getchanges', [new Map([['of', 'keys']])]);
-      await put(0, value);
-    };
     cluster = await Cluster.start(1, { flags: quickElections });
-    await putWithRevision('old');
+    await put(0, 'old');
     const etag = (await request(0, 'GET')).headers.get('etag') ?? '';
     expect(etag).to.match(/^"\d+"$/);
     await cluster.kill(0);
     await cluster.restart(0);
-    await putWithRevision('new');
+    await put(0, 'new');
     expect((await request(0, 'GET', { 'If-None-Match': etag })).status).to.equal(200);
     expect((await request(0, 'POST', { 'If-Match': etag }, 'lost')).status).to.equal(412);
     expect(Number(JSON.parse(etag)), 'which Lua prints without an exponent').to.be.below(1e14);

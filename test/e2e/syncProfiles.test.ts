@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { join } from 'node:path';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
-import { lastReleaseMain } from '../../lab/robustness/faults/upgrade.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { isTombstone } from '../../src/protocol/hashLists.js';
@@ -10,7 +9,6 @@ import { runScriptInProcess } from './shell.js';
 
 describe('sync without --tree or --flat', function () {
   this.timeout(60_000);
-  const OLDER = `'${process.execPath}' '${lastReleaseMain}'`;
   let client: SurfStoreClient;
   let cwd: string;
   let env: Record<string, string>;
@@ -74,10 +72,17 @@ describe('sync without --tree or --flat', function () {
     expect(await storedNames()).to.deep.equal(['.env', 'a', 'sub/b']);
   });
 
-  describe('in a folder that the last release has synced', () => {
+  describe('in a folder whose base has no edition', () => {
+    const DROP_EDITION = `sed -i 's/,"edition":2//' .surfstore/base`;
+    // Such a base has the profile of its first sync.
+    const BEGIN_AS_TREE = `sed -i 's/"profile":"classic"/"profile":"tree"/' .surfstore/base`;
+
     for (const [how, syncs] of [
-      ['flat', `${OLDER} sync .`],
-      ['as a tree and then flat', `${OLDER} sync . --tree; ${OLDER} sync .`],
+      ['flat', `surfstore sync . --flat; ${DROP_EDITION}`],
+      [
+        'as a tree and then flat',
+        `surfstore sync . --tree; surfstore sync . --flat; ${DROP_EDITION}; ${BEGIN_AS_TREE}`,
+      ],
     ] as const)
       it(`${how}, uploads neither dotfiles nor subfolders`, async () => {
         await run(`touch a; ${syncs}; touch .env; surfstore sync .`);
@@ -87,8 +92,8 @@ describe('sync without --tree or --flat', function () {
 
     it('as a tree, uploads nothing that it has kept back', async () => {
       await run("mkdir -p shop/keys; printf '.env\\nkeys/\\n*.log\\n' >.surfignore");
-      await run(`printf '!.env\\n!keys/\\n' >shop/.surfignore; touch shop/.env shop/keys/id A.LOG`);
-      await run(`${OLDER} sync . --tree`);
+      await run(`touch shop/.env shop/keys/id shop/.surfignore; surfstore sync . --tree; ${DROP_EDITION}`);
+      await run(`printf '!.env\\n!keys/\\n' >shop/.surfignore; touch A.LOG`);
       const before = await storedNames();
       for (let syncs = 0; syncs < 2; syncs += 1)
         expect(await run('surfstore sync .', 6)).to.include('--allow uncovered=shop/.env');

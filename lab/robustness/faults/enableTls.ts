@@ -5,11 +5,7 @@ import { needsDisks, type Fault } from './fault.js';
 export const enableTls: Fault = {
   planNeeds: { secure: false },
   prepare: needsDisks,
-  whyNot({ bed }) {
-    if (bed.access.isSecure) return 'the cluster has TLS already';
-    const isOlder = bed.members.some((id) => bed.mains.get(id) !== bed.plan.main);
-    return isOlder ? 'an older release has another procedure' : undefined;
-  },
+  whyNot: ({ bed }) => (bed.access.isSecure ? 'the cluster has TLS already' : undefined),
   async inject({ bed: { access, members }, operator, loads, say }) {
     const tokens = newTokens();
     await access.secrets.certs();

@@ -4,7 +4,7 @@ import type { Plan } from '../plan.js';
 import type { Testbed } from '../testbed.js';
 import { needsDisks, type Fault } from './fault.js';
 
-export const LAST_RELEASE = '4ed513a';
+export const LAST_RELEASE = '42bda97';
 
 /** The command `surfstore` of the last release. */
 export const lastReleaseMain = join(root, 'test', 'compat', LAST_RELEASE, 'surfstore.mjs');

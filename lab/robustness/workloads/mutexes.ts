@@ -12,16 +12,8 @@ import type { Testbed } from '../testbed.js';
 import { buildGoClients, etcd, writeAccess } from './etcd.js';
 import { slowdown, type Counts, type Load, type Workload } from './workload.js';
 
-/** The last release's plain lock does not exclude etcd's clients, so the two meet our locks under different names. */
-const CONTENDERS = [
-  ['library', 'queued'],
-  ['python', 'queued'],
-  ['command', 'queued'],
-  ['etcdctl', 'queued'],
-  ['go', 'queued'],
-  ['library', 'mixed'],
-  ['plain', 'mixed'],
-] as const;
+const CONTENDERS = ['library', 'python', 'command', 'etcdctl', 'go', 'lastRelease'] as const;
+const NAME = 'queued';
 const TTL_SECONDS = 3;
 /** etcdctl waits for ever on a server that has been removed. */
 const TURN_MS_MAX = 15_000;
@@ -43,7 +35,7 @@ class Contenders implements Load {
     command: 0,
     etcdctl: 0,
     go: 0,
-    plain: 0,
+    lastRelease: 0,
     failed: 0,
     fenced: 0,
     overlapped: 0,
@@ -66,7 +58,7 @@ class Contenders implements Load {
 
   async verify(): Promise<Counts> {
     const { runner, counts } = this;
-    await runner.until('each kind has held its lock', () => CONTENDERS.every(([kind]) => counts[kind] > 0));
+    await runner.until('each kind has held its lock', () => CONTENDERS.every((kind) => counts[kind] > 0));
     await runner.end();
     if (this.bed.plan.faults.length === 0)
       assert.equal(counts.overlapped + counts.failed, 0, JSON.stringify(counts));
@@ -76,30 +68,27 @@ class Contenders implements Load {
   private async takeTurn(contender: Contender, prng: Prng): Promise<void> {
     writeAccess(this.bed, this.accessFile);
     const output = await this.runSection(contender, prng);
-    assert.ok(
-      !output.includes('interleaved'),
-      `another holder wrote under the lock of ${contender.join(' on ')}`,
-    );
-    this.counts[output.includes('done') ? contender[0] : 'failed'] += 1;
+    assert.ok(!output.includes('interleaved'), `another holder wrote under the lock of ${contender}`);
+    this.counts[output.includes('done') ? contender : 'failed'] += 1;
     for (const word of ['fenced', 'overlapped'] as const) if (output.includes(word)) this.counts[word] += 1;
   }
 
-  private runSection([kind, name]: Contender, prng: Prng): Promise<string> {
+  private runSection(kind: Contender, prng: Prng): Promise<string> {
     const { access, cluster, members } = this.bed;
     const section = [
       this.executable,
       this.accessFile,
       kind === 'go' ? 'mutex' : 'section',
       String(prng.between(0, 9)),
-      name,
+      NAME,
     ];
-    const lock = [name, '--ttl', String(TTL_SECONDS), '--', ...section];
-    if (kind === 'library') return this.underLibraryLock(name, section);
+    const lock = [NAME, '--ttl', String(TTL_SECONDS), '--', ...section];
+    if (kind === 'library') return this.underLibraryLock(section);
     if (kind === 'python') {
       const script = [
         join(import.meta.dirname, 'underLock.py'),
         cluster.configFile,
-        name,
+        NAME,
         String(TTL_SECONDS),
       ];
       const env = { ...PYTHON_ENV, SURFSTORE_TOKEN: access.tokens.write, SURFSTORE_CA: access.ca };
@@ -107,7 +96,7 @@ class Contenders implements Load {
     }
     if (kind === 'go') return outputOf(new Program(section));
     if (kind === 'command') return outputOf(access.command(['lock', cluster.configFile, ...lock], 'write'));
-    if (kind === 'plain') {
+    if (kind === 'lastRelease') {
       const env = { SURFSTORE_TOKEN: access.tokens.write, SURFSTORE_CA: access.ca };
       return outputOf(surfstore(['lock', cluster.configFile, ...lock], { main: lastReleaseMain, env }));
     }
@@ -116,10 +105,10 @@ class Contenders implements Load {
     return outputOf(new Program(['etcdctl', '--endpoints', url, ...secure, 'lock', ...lock]));
   }
 
-  private async underLibraryLock(name: string, section: readonly string[]): Promise<string> {
+  private async underLibraryLock(section: readonly string[]): Promise<string> {
     const client = connect(this.bed.access.clientOptions());
     try {
-      const lock = await client.lock(name, { ttlMs: 1_000 * TTL_SECONDS, deadlineMs: TURN_MS_MAX });
+      const lock = await client.lock(NAME, { ttlMs: 1_000 * TTL_SECONDS, deadlineMs: TURN_MS_MAX });
       const output = await outputOf(
         new Program(section, { env: { SURFSTORE_REVISION: String(lock.revision) } }),
       );

@@ -68,6 +68,8 @@ export interface RevisionWorld {
 export interface Served {
   readonly process: SimProcess;
   readonly reader: ChangeReader;
+  /** A linearizable read, after which the state has revisions. */
+  readonly read: (limits: ReadLimits) => Promise<void>;
   readonly limits: ReadLimits & { readonly deadline: Deadline };
   /** The latest revision on any server when the call arrived, and when its last wait for a change ended. */
   readonly latest: { readonly onArrival: number; afterWait?: number };
@@ -217,8 +219,14 @@ export class RevisionClient {
     const { history } = this.world;
     const { state, router, waiters, host } = process;
     const latest: Served['latest'] = { onArrival: history.latest.revision };
+    const log = simLogOf(router);
+    // The model of an older release leads at a level without revisions, which no real leader does.
+    const read = async (given: ReadLimits): Promise<void> => {
+      await log.linearizableRead(given);
+      if (!state.revisions.isEnabled) throw new ServiceError('levelTooLow', 'there are no revisions yet');
+    };
     const reader = new ChangeReader({
-      ...{ state, log: simLogOf(router), clock: host.clock, inSlices: completed },
+      ...{ state, log: { ...log, linearizableRead: read }, clock: host.clock, inSlices: completed },
       generateId: () => `${this.name}.${this.random.between(0, 1e9)}`,
       waiters: {
         wait: (...parameters) => {
@@ -231,7 +239,7 @@ export class RevisionClient {
         },
       },
     });
-    return { process, reader, limits, latest };
+    return { process, reader, read, limits, latest };
   }
 }
 

@@ -67,8 +67,8 @@ function getRecords(
   names: Readonly<Record<NameSpace, readonly string[]>>,
 ): Promise<Records | undefined> {
   const { world } = client;
-  return client.attempt(0, async ({ process: { state }, reader, limits, latest }) => {
-    await reader.readWithRevisions(limits);
+  return client.attempt(0, async ({ process: { state }, read: confirm, limits, latest }) => {
+    await confirm(limits);
     const shown = stateShown(world.history, state.revisions.current, latest.onArrival);
     const read = (of: NameSpace): NamedRecord[] =>
       names[of].map((name) => {

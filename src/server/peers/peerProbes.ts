@@ -7,7 +7,7 @@ import type { FailedCall } from '../../protocol/sample.js';
 import { AddressBook } from '../../wire/net/addressBook.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
-import { FAULT_CODES, XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';
+import { XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import { readSample, reasonOf } from '../../health/sampleAnswers.js';
 import type { DenialLog } from './denialLog.js';
 import type { Members } from './members.js';
@@ -127,7 +127,9 @@ export class PeerProbes {
     let hasSameTokens = true;
     try {
       readSample(await client.call('surfstore.sample', [], { timeoutMs: PROBE_MS }), id);
-      if (digest !== undefined) hasSameTokens = await mayHaveTokens(client, digest);
+      if (digest !== undefined)
+        hasSameTokens =
+          (await client.call('surfstore.hasTokens', [digest], { timeoutMs: PROBE_MS })) === true;
       return undefined;
     } catch (error) {
       return reasonOf(error, PROBE_MS);
@@ -136,15 +138,5 @@ export class PeerProbes {
       this.differingTokens[hasSameTokens ? 'delete' : 'add'](id);
       if (!hasSameTokens) this.probeAgain();
     }
-  }
-}
-
-/** A server of the previous release lacks the method, and so counts as having the same tokens. */
-async function mayHaveTokens(client: XmlRpcClient, digest: string): Promise<boolean> {
-  try {
-    return (await client.call('surfstore.hasTokens', [digest], { timeoutMs: PROBE_MS })) === true;
-  } catch (error) {
-    if (error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND) return true;
-    throw error;
   }
 }

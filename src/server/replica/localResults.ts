@@ -3,7 +3,6 @@ import type { PendingCall } from '../../driver/pendingRequests.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { errorOf } from '../../util/errors.js';
 import { SLICE_CHARS } from '../../util/slices/sliced.js';
-import { bodyOf } from '../stateMachine/entry/author.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 type Calls = LeaderCalls<CommandResult>;
@@ -19,7 +18,7 @@ const COMPARED_CHARS_MAX = 16 * SLICE_CHARS;
  * A change of a file waits for the leader, because testers then expect its version from the leader's `tester_getversion`.
  */
 export class LocalResults implements Calls {
-  /** Keyed by {@link bodyOf} the text, because a leader of release 0.9 may remove the author. */
+  /** By the text of the command. */
   private readonly waiting = new Map<string, (result: CommandResult) => void>();
 
   constructor(
@@ -29,7 +28,7 @@ export class LocalResults implements Calls {
     state.onRequestResult = (command, result) => {
       if (this.waiting.size === 0 || command.length > COMPARED_CHARS_MAX) return;
       // These two results describe one attempt, and an earlier one may have taken effect.
-      if (result !== 'sessionExpired' && result !== 'stale') this.waiting.get(bodyOf(command))?.(result);
+      if (result !== 'sessionExpired' && result !== 'stale') this.waiting.get(command)?.(result);
     };
   }
 
@@ -37,11 +36,10 @@ export class LocalResults implements Calls {
     const [, command] = args;
     const call = this.calls.propose(...args);
     if (command.length > COMPARED_CHARS_MAX) return call;
-    const body = bodyOf(command);
     let isAnswered = false;
     let answer: (result: CommandResult) => void = () => undefined;
     const forget = (): void => {
-      if (this.waiting.get(body) === answer) this.waiting.delete(body);
+      if (this.waiting.get(command) === answer) this.waiting.delete(command);
     };
     const promise = new Promise<CommandResult>((resolve, reject) => {
       answer = (result) => {
@@ -54,7 +52,7 @@ export class LocalResults implements Calls {
         reject(errorOf(error));
       });
     });
-    this.waiting.set(body, answer);
+    this.waiting.set(command, answer);
     const cancel = (): void => {
       forget();
       // The leader's answer is on its way, and a cancellation would close the connection.

@@ -31,7 +31,6 @@ import { generateId } from '../storage/dataDirectory.js';
 import { ChecksumComparison } from './checksumComparison.js';
 import { LevelGate } from '../upgrade/levelGate.js';
 import { Levels } from '../upgrade/levels.js';
-import { raisingOnDemand } from '../upgrade/waitingLeader.js';
 import { programVersion } from '../../config/version.js';
 import type { ServerSetup } from '../setup.js';
 import type { CommandResult } from '../../protocol/command.js';
@@ -187,7 +186,7 @@ export function buildReplica(
     log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
   );
   peers.attach(node);
-  const leaderCalls = new LocalResults(raisingOnDemand(peers.leaderCalls, state.level), state);
+  const leaderCalls = new LocalResults(peers.leaderCalls, state);
   const router = new LeaderRouter(node, gate, leaderCalls, systemClock, {
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,

@@ -63,21 +63,6 @@ export class ChangeReader {
   constructor(private readonly parts: ReaderParts) {}
 
   /**
-   * A linearizable read: resolves when the local state may be read, and has revisions.
-   * @throws ServiceError, always with the outcome `notDone`
-   */
-  async readWithRevisions(limits: ReadLimits): Promise<void> {
-    const { log, state } = this.parts;
-    await log.linearizableRead(limits);
-    const hasRevisions = (): boolean => state.revisions.isEnabled;
-    if (hasRevisions()) return;
-    // A leader of release 0.9 enables revisions for this command, or explains why it cannot.
-    await this.beginTimeline(limits);
-    await log.linearizableRead(limits);
-    if (!hasRevisions()) throw new ServiceError('levelTooLow', 'the leader has not enabled revisions');
-  }
-
-  /**
    * The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change.
    * That wait and the first sorting of an index do not count towards the deadline. Nor does the building of a page
    * that has been granted its memory: with many readers, every page might otherwise be abandoned halfway.
@@ -89,7 +74,7 @@ export class ChangeReader {
   }
 
   private async select(query: ChangeQuery, waitMs: number, given: ReadLimits): Promise<Selection> {
-    const { waiters, clock, membersIndex } = this.parts;
+    const { log, waiters, clock, membersIndex } = this.parts;
     const members = membersIndex?.();
     const { of, prefix, isExact } = query;
     const { caller, deadline = new Deadline(TIMEOUT_MS, clock) } = given;
@@ -97,7 +82,7 @@ export class ChangeReader {
     const waitEndsAtMs = clock.now() + waitMs;
     let { cursor } = query;
     let unchangedUntil = 0;
-    await this.readWithRevisions(limits);
+    await log.linearizableRead(limits);
     for (let isConfirmed = true; ;) {
       const asked = { ...query, cursor, unchangedUntil };
       const built =
@@ -105,7 +90,7 @@ export class ChangeReader {
       const page = built instanceof Promise ? await deadline.limit(built, tooBusy) : built;
       if (page === 'noTimeline') {
         await this.beginTimeline(limits);
-        await this.readWithRevisions(limits);
+        await log.linearizableRead(limits);
         isConfirmed = true;
         continue;
       }
@@ -122,7 +107,7 @@ export class ChangeReader {
       if (leftMs <= 0 && isConfirmed) return page;
       // A server that is cut off sees no changes, so only another linearizable read shows that there were none.
       isConfirmed = leftMs <= 0;
-      if (isConfirmed) await this.readWithRevisions(limits);
+      if (isConfirmed) await log.linearizableRead(limits);
       else
         unchangedUntil = await deadline.excluding(waitFor(waiters.wait(of, prefix, leftMs, isExact), caller));
     }

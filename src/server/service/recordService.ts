@@ -40,7 +40,7 @@ export class RecordService {
   constructor(
     private readonly state: ServiceState,
     private readonly reader: ChangeReader,
-    private readonly log: Pick<ReplicatedLog, 'propose'>,
+    private readonly log: Pick<ReplicatedLog, 'propose' | 'linearizableRead'>,
     private readonly keys: Pick<KeyValueService, 'transact'>,
     private readonly expiry: Pick<ExpiryTimer, 'overdueMs'>,
   ) {}
@@ -54,7 +54,7 @@ export class RecordService {
     for (const name of files) requireName(context, 'read', 'files', name);
     for (const name of keys) requireName(context, 'read', 'keys', name);
     const objectBytes = (files.length + keys.length) * RECORD_OBJECT_BYTES;
-    await this.reader.readWithRevisions(context);
+    await this.log.linearizableRead(context);
     if (objectBytes > FREE_REPLY_BYTES) await context.caller.ticket?.reply.reserve(objectBytes);
     const state = this.state.requireContents();
     const records =
@@ -101,7 +101,7 @@ export class RecordService {
     if (leases.length === 0 && !this.outpacesExpiry(steps)) return this.keys.transact(steps, epoch, context);
     const { deadline = new Deadline(TIMEOUT_MS) } = context;
     const limited = { ...context, deadline };
-    await this.reader.readWithRevisions(limited);
+    await this.log.linearizableRead(limited);
     for (const id of leases) requireLease(context, 'write', this.state.keys.leasedTo(id));
     while (this.outpacesExpiry(steps)) {
       if (deadline.leftMs <= OVERDUE_POLL_MS)

@@ -18,6 +18,7 @@ export const noConcerns: AlertConditions = {
   blockStoreProblem: null,
   isOpenToWrites: false,
   acceptsPlainTokens: false,
+  differingTokenPeers: [],
   guessableTokenLines: [],
   recentLeadersLost: 0,
   clusterLevel: 6,

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { LocalResults } from '../../../src/server/replica/localResults.js';
-import { withAuthor } from '../../../src/server/stateMachine/entry/author.js';
 import { encodeOpenSession, encodePut, encodeUpdateFile } from '../../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { turn, watched } from '../../driver/routerBench.js';
@@ -38,12 +37,6 @@ describe('a forwarded write whose entry this server applies before the leader an
     leader.reject(new Error('the connection broke'));
     await turn();
     expect([call.outcome, cancellations]).to.deep.equal(['applied', 0]);
-  });
-
-  it('is recognized after the leader has removed its author', async () => {
-    const call = forward(withAuthor(put, '["token","ci"]'));
-    await apply(put);
-    expect(call.outcome).to.equal('applied');
   });
 
   it('does not get the result of another command with its request id', async () => {

@@ -222,14 +222,11 @@ describe('reading a change feed', () => {
     expect(await errorOf(other.page({ cursor, prefix: 'b' }))).to.include('InputError');
   });
 
-  for (const [leader, error, word] of [
-    ['cannot raise the level', new ServiceError('levelTooLow', 'wait'), 'levelTooLow'],
-    ['does not answer', new ServiceError('timedOut', 'silence'), 'noLeader'],
-    ['appends the command without raising the level', undefined, 'levelTooLow'],
-  ] as const)
-    it(`fails with ${word} below level 2 when the leader ${leader}`, async () => {
-      const server = new Server();
-      server.proposalError = error;
-      expect(await errorOf(server.page())).to.include(`ServiceError: ${word}`);
-    });
+  it('fails with noLeader when the leader does not answer the opening of a timeline', async () => {
+    const server = new Server();
+    server.proposalError = new ServiceError('timedOut', 'silence');
+    expect(await errorOf(server.reader.beginTimeline({ caller: { onHangUp: () => undefined } }))).to.include(
+      'ServiceError: noLeader',
+    );
+  });
 });

@@ -86,7 +86,7 @@ describe('the notes of status on levels', () => {
 
   it('name a server that is refused, even while the cluster is at its level', async () => {
     const [note, ...others] = await notesOf({ clusterLevel: 5 }, { programLevel: 5, clusterLevel: 5 });
-    expect(note).to.match(/^server 1: runs an older release, and is refused .* level 6: .* 0\.9 first/);
+    expect(note).to.match(/^server 1: runs an older release, and is refused .* level 6: .* stop all servers/);
     expect(others).to.deep.equal([]);
   });
 });

@@ -127,7 +127,7 @@ describe('an older release', () => {
       const watch = new Watch(LEVEL);
       watch.level.current = 0;
       const sender = { ...older, level };
-      const way = /server 2 runs an older release.* roll it to release 0\.9 first, or stop all servers/;
+      const way = /server 2 runs an older release.* stop all servers/;
       expect(receive(watch, sender)).to.match(way);
       expect(watch.ask(2, sender)).to.have.property('failure').that.matches(way);
       expect(() => watch.levels.requireUnfenced(2)).to.throw(way);

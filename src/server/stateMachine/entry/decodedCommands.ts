@@ -25,7 +25,7 @@ const KEPT_ENTRIES = 20_000;
  * result.
  */
 export class DecodedCommands {
-  /** Keyed by {@link bodyOf} the text, because a leader may remove the author. Oldest first. */
+  /** Keyed by {@link bodyOf} the text, because a command may be decoded before it gets its author. Oldest first. */
   private readonly kept = new Map<string, DecodedCommand & { readonly keptUntil: number }>();
   private keptChars = 0;
   /** The most recently applied long command. It stays cached, because a retry may have put it into the log twice. */

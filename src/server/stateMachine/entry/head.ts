@@ -11,7 +11,7 @@ const TYPE = /^\{"type":"(\w+)"/;
 const DELETE_CHARS_MAX = 32_768;
 
 /** Undefined unless the text begins like a command of this version. */
-export function typeOf(text: string): Command['type'] | undefined {
+function typeOf(text: string): Command['type'] | undefined {
   return commandTable.get(TYPE.exec(text)?.[1])?.type;
 }
 

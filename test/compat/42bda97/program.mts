@@ -1,4 +1,4 @@
-// Infers, reassigns and mocks the types of release 0.9.
+// Infers, reassigns and mocks the types of release 1.0.
 import { connect } from 'surfstore';
 import type { Author, Client, ConnectOptions, FairLock, Lease } from 'surfstore';
 

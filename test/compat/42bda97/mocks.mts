@@ -1,4 +1,4 @@
-// Infers, reassigns and mocks the types of release 0.9.
+// Infers, reassigns and mocks the types of release 1.0.
 import { connect, SurfStoreClient } from 'surfstore';
 import type { Client, Disposal, FairLock, Lease, ServerStatus } from 'surfstore';
 

@@ -1,4 +1,4 @@
-"""Uses the Python package of release 0.9, on the empty cluster that SURFSTORE_CLUSTER names."""
+"""Uses the Python package of release 1.0, on the empty cluster that SURFSTORE_CLUSTER names."""
 
 import io
 import json
