@@ -30,15 +30,18 @@ export function historyDater(
   replica.onChange(followTerm);
   followTerm();
   return ({ isStopping } = { isStopping: false }) => {
-    const { earliestMs, latestMs: atMs } = wallClock.now();
+    const { quietMs } = wallClock;
+    const { earliestMs, latestMs } = wallClock.now();
     if (!node.isLeader || (isPending && !isStopping)) return;
     const next = { ...seen, revision: Math.max(seen.revision, state.revisions.current), atMs: earliestMs };
     const coversWrites = isStopping && hasUnappliedEntries(replica);
     const histories = [state.files.history, state.keys.history];
-    if (!histories.some((history) => history.needsDate(atMs) || (coversWrites && history.isKept))) {
+    if (!histories.some((history) => history.needsDate(latestMs) || (coversWrites && history.isKept))) {
       seen = next;
       return;
     }
+    // The time of the last entry, if nothing is in flight, so that a read at any later time sees its change.
+    const atMs = hasUnappliedEntries(replica) ? latestMs : latestMs - quietMs;
     isPending = true;
     void propose({ type: 'dateChanges', atMs, seen: seen.revision, seenAtMs: seen.atMs })
       .then(

@@ -49,7 +49,7 @@ export interface Replica {
   readonly node: Omit<RaftNode<CommandResult>, 'propose' | 'receive'>;
   readonly gate: Pick<LevelGate, 'propose' | 'raiseIfDue'>;
   readonly levels: Pick<Levels, 'fencedPeers' | 'requireUnfenced'>;
-  readonly wallClock: Pick<WallClock, 'now'>;
+  readonly wallClock: Pick<WallClock, 'now' | 'quietMs'>;
   readonly linkTimes: Pick<LinkTimes, 'isDistant'>;
   readonly watched: Pick<WatchedServers, 'countOwn'>;
   /** Forwards calls to the current leader. */
@@ -138,7 +138,10 @@ export function buildReplica(
         },
         snapshotInstalled: () => memory.guard.dropCaches(),
         startedOver: () => memory.guard.dropCaches(),
-        applied: () => memory.noteApplied(),
+        applied: () => {
+          memory.noteApplied();
+          wallClock.noteApplied();
+        },
       },
     ],
     (error) => log.error({ err: error }, 'an observer threw'),

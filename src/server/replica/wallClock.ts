@@ -22,6 +22,8 @@ export class WallClock {
   private readonly peers = new Map<NodeId, Reading>();
   private beforeJump: Reading | undefined;
   private offsetMs: number;
+  private appliedAtWallMs = Infinity;
+  private appliedAtMonotonicMs = Infinity;
 
   constructor(
     private readonly wallMs = (): number => Date.now(),
@@ -33,6 +35,18 @@ export class WallClock {
   heard(peer: NodeId, timeMs: number): void {
     const nowMs = this.monotonicMs();
     this.peers.set(peer, { offsetMs: timeMs - nowMs, validUntilMs: nowMs + REPORT_VALID_MS });
+  }
+
+  /** Records that this server has applied entries. */
+  noteApplied(): void {
+    this.appliedAtWallMs = this.wallMs();
+    this.appliedAtMonotonicMs = this.monotonicMs();
+  }
+
+  /** At least this many whole milliseconds have passed since {@link noteApplied}, even if the clock has jumped. */
+  get quietMs(): number {
+    const monotonicMs = Math.ceil(this.monotonicMs() - this.appliedAtMonotonicMs);
+    return Math.max(0, Math.min(this.wallMs() - this.appliedAtWallMs, monotonicMs) - 1);
   }
 
   now(): { readonly earliestMs: number; readonly latestMs: number } {

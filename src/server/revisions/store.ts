@@ -64,11 +64,11 @@ export function* doubtfulChange(
   state: ServiceState,
   of: NameSpace,
   isSelected: (name: string) => boolean,
-  { timeMs, selected }: { readonly timeMs: number; readonly selected: number },
+  timeMs: number,
   last: number,
 ): Sliced<number | undefined> {
   const history = historyOf(state[of]);
-  const ranges = doubtfulRanges([...history.dates, [Infinity, Infinity, 0]], timeMs, selected).reverse();
+  const ranges = doubtfulRanges([...history.dates, [Infinity, Infinity, 0]], timeMs).reverse();
   const changes = history.frozen((ranges[0]?.after ?? last) + 1).reverse();
   for (const [at, { name, revision }] of changes.entries()) {
     if (at % CHANGES_PER_SLICE === CHANGES_PER_SLICE - 1) yield;

@@ -165,10 +165,10 @@ export class HistoryService {
     requireName(context, 'write', of, prefix);
     const { state } = this.replica;
     await this.log.linearizableRead(context);
+    const isSelected = selectorOf({ prefix, isExact });
+    await requireCertainTime(state, of, isSelected, at, context);
     const revision = revisionOfMoment(state, [of], at);
     requireReadable(state, of, revision);
-    const isSelected = selectorOf({ prefix, isExact });
-    await requireCertainTime(revision, state, of, isSelected, at, context);
     const { bytesMax, hold } = state[of].history.retention;
     // A revert that is resumed has passed this check, and its own writes must not count twice.
     const bytes =

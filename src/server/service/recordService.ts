@@ -67,26 +67,20 @@ export class RecordService {
   }
 
   /** The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change. */
-  getChanges(query: ChangeQuery, waitMs: number, context: RequestContext): Promise<ChangePage> {
-    requireName(context, 'read', query.of, query.prefix);
-    return this.reader.page(query, waitMs, context).then(async (page) => {
-      const { state } = this;
-      if (query.of === 'files') referToRecords(context.caller, state.files, page.records);
-      else referToRecords(context.caller, state.keys, page.records);
-      // A busy prefix has a change close to every time, so a listing is not refused: it is the state of a revision.
-      if (typeof query.at === 'string' && query.cursor === undefined) {
-        const revision = await findDoubtfulChange(
-          page.revision,
-          state,
-          query.of,
-          selectorOf(query),
-          query.at,
-          context,
-        );
-        if (revision !== undefined) context.warn?.(doubtfulTimeText(revision, query.at));
-      }
-      return page;
-    });
+  async getChanges(query: ChangeQuery, waitMs: number, context: RequestContext): Promise<ChangePage> {
+    const { state } = this;
+    const { of, at } = query;
+    requireName(context, 'read', of, query.prefix);
+    // A busy prefix has a change close to every time, so a listing is not refused: it is the state of a revision.
+    if (typeof at === 'string' && query.cursor === undefined) {
+      await this.log.linearizableRead(context);
+      const revision = await findDoubtfulChange(state, of, selectorOf(query), at, context);
+      if (revision !== undefined) context.warn?.(doubtfulTimeText(revision, at));
+    }
+    const page = await this.reader.page(query, waitMs, context);
+    if (of === 'files') referToRecords(context.caller, state.files, page.records);
+    else referToRecords(context.caller, state.keys, page.records);
+    return page;
   }
 
   /** Runs a transaction whose steps are valid. */
@@ -140,15 +134,12 @@ export class RecordService {
   ): Promise<Records> {
     const { state } = this;
     const spaces = ['files', 'keys'] as const;
-    const revision = revisionOfMoment(
-      state,
-      spaces.filter((of) => names[of].length > 0),
-      at,
-    );
-    for (const of of spaces.filter((each) => names[each].length > 0)) {
+    const named = spaces.filter((of) => names[of].length > 0);
+    for (const of of named) {
       const selected = new Set(names[of]);
-      await requireCertainTime(revision, state, of, (name) => selected.has(name), at, context);
+      await requireCertainTime(state, of, (name) => selected.has(name), at, context);
     }
+    const revision = revisionOfMoment(state, named, at);
     const [files = [], keys = []] = spaces.map((of) =>
       names[of].map((name) => versionAt(state, of, name, revision)),
     );

@@ -34,15 +34,12 @@ export function revisionSurelyBefore(marks: readonly DateMark[], timeMs: number)
   return found;
 }
 
-/**
- * The ranges of revisions that {@link revisionAt} may have put on the wrong side of this time, newest first.
- * @param selected the revision that was selected for this time, possibly before the last marks were added
- */
+/** The ranges of revisions that {@link revisionAt} may have put on the wrong side of this time, newest first. */
 export function doubtfulRanges(
   marks: readonly DateMark[],
   timeMs: number,
-  selected = revisionAt(marks, timeMs) ?? 0,
 ): { after: number; until: number }[] {
+  const selected = revisionAt(marks, timeMs) ?? 0;
   const ranges = [];
   /** The earliest time after `timeMs` among the later marks. A mark with a still later time may be far ahead. */
   let nextMs = Infinity;

@@ -20,6 +20,23 @@ describe('the wall clock of the history', () => {
     };
   }
 
+  for (const { title, wallMs, monotonicMs, quietMs } of [
+    { title: 'within a millisecond', wallMs: 0, monotonicMs: 0.5, quietMs: 0 },
+    { title: 'after a pause', wallMs: 700, monotonicMs: 699.5, quietMs: 699 },
+    { title: 'after a jump ahead', wallMs: HOUR_MS, monotonicMs: 700, quietMs: 699 },
+    { title: 'after a jump back', wallMs: -HOUR_MS, monotonicMs: 700, quietMs: 0 },
+  ])
+    it(`does not overstate the time since the last entry, ${title}`, () => {
+      let now = { wallMs: 0, monotonicMs: 0 };
+      const clock = new WallClock(
+        () => now.wallMs,
+        () => now.monotonicMs,
+      );
+      clock.noteApplied();
+      now = { wallMs, monotonicMs };
+      expect(clock.quietMs).to.equal(quietMs);
+    });
+
   it('follows the majority of the clocks', () => {
     expect(clockWith(40, 40)()).to.deep.equal([40, 40]);
     expect(clockWith(100, 900)()).to.deep.equal([100, 100]);
