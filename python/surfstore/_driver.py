@@ -67,6 +67,10 @@ class Event:
             self._callbacks.discard(callback)
 
 
+class _CarriedStopError(RuntimeError):
+    """Carries a StopIteration of the program through the coroutines, which cannot raise one (PEP 479)."""
+
+
 class Driver:
     """Blocks the calling thread, and runs concurrent work in further threads."""
 
@@ -92,7 +96,10 @@ class Driver:
 
     async def call(self, function: Callable[[], T]) -> T:
         """For code that may block: a function of the program, or the lookup of a name."""
-        return function()
+        try:
+            return function()
+        except StopIteration as stop:
+            raise _CarriedStopError(stop) from stop
 
     def start(self, name: str, work: Callable[[], Call[None]], is_optional: bool = False) -> None:
         """Runs finite work beyond the current call. If no thread can start, optional work is skipped."""
@@ -141,7 +148,11 @@ def blocking(coroutine: Callable[P, Call[T]]) -> Callable[P, T]:
 
     @functools.wraps(coroutine)
     def method(*args: P.args, **options: P.kwargs) -> T:
-        return run(coroutine(*args, **options))
+        try:
+            return run(coroutine(*args, **options))
+        except _CarriedStopError as carrier:
+            stop: StopIteration = carrier.args[0]
+        raise stop
 
     vars(method).update(coroutine=coroutine, __wrapped__=_declaration_of(coroutine))
     return method

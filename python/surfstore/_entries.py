@@ -28,8 +28,8 @@ class KeyEntry:
     name: str
     #: The revision of the last write.
     revision: int
-    #: The value as text, in which invalid UTF-8 appears as U+FFFD.
-    text: str
+    #: The value as text. Reading it raises RefusedError if the value is not UTF-8.
+    text: str = field(compare=False)
     #: The exact value.
     bytes: bytes = field(repr=False)
     #: The time to live that the key was written with, in seconds.
@@ -40,6 +40,24 @@ class KeyEntry:
     def json(self) -> Any:
         """Parses the text."""
         return json.loads(self.text.removeprefix("\ufeff"))
+
+
+class _BinaryEntry(KeyEntry):
+    """A value that is not UTF-8 has no text. A program can still list, compare and log its entry."""
+
+    @property
+    def text(self) -> str:
+        raise RefusedError(
+            f"the value of the key {self.name!r} is not UTF-8 text; "
+            "read it with get_bytes(), or with bytes of its entry"
+        )
+
+    @text.setter
+    def text(self, _: str) -> None:
+        """For the constructor."""
+
+    def __repr__(self) -> str:
+        return f"KeyEntry(name={self.name!r}, revision={self.revision}, ttl={self.ttl}, lease={self.lease!r})"
 
 
 @dataclass(frozen=True)
@@ -107,15 +125,14 @@ def _json_text(value: Any) -> str:
 
 def key_entry(record: Json) -> KeyEntry:
     """A value that was written as JSON, and is not a string, reads as its JSON text."""
-    value = record["value"]
-    if "encoding" in record:
-        data = base64.b64decode(value)
-        text = data.decode(errors="replace")
-    else:
-        text = value if isinstance(value, str) else _json_text(value)
-        data = (text if text.isascii() else _SURROGATE.sub("\ufffd", text)).encode()
+    name, revision, value, lease = record["name"], record["revision"], record["value"], record.get("lease")
     ttl = record["ttl_ms"] / 1000 if "ttl_ms" in record else None
-    return KeyEntry(record["name"], record["revision"], text, data, ttl, record.get("lease"))
+    # Only bytes that are not UTF-8 have an encoding.
+    if "encoding" in record:
+        return _BinaryEntry(name, revision, "", base64.b64decode(value), ttl, lease)
+    text = value if isinstance(value, str) else _json_text(value)
+    data = (text if text.isascii() else _SURROGATE.sub("\ufffd", text)).encode()
+    return KeyEntry(name, revision, text, data, ttl, lease)
 
 
 def items_of(hashlist: Any) -> list[Any]:

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from ._collection import Collection
 from ._driver import blocking, driver
 from ._entries import Json, KeyEntry, Moment, key_entry, require_name, ttl_ms
-from ._errors import ConflictError, LockLostError, RefusedError
+from ._errors import ConflictError, LockLostError
 from ._records import Fenced, Leased, conditional, transact
 
 Value = TypeVar("Value", str, bytes)
@@ -23,7 +23,7 @@ class Keys(Collection[KeyEntry]):
 
     @blocking
     async def get(self, key: str, *, at: Moment | None = None, timeout: float | None = None) -> str | None:
-        """Returns the value as text, or None if the key does not exist."""
+        """Returns the value as text, or None for a missing key. Raises RefusedError unless it is UTF-8."""
         entry = await self._read_entry(key, at, timeout)
         return None if entry is None else entry.text
 
@@ -76,8 +76,6 @@ class Keys(Collection[KeyEntry]):
         deadline, attempt = self._connection.deadline(timeout), 0
         while True:
             old = await self._read_entry(key, None, timeout)
-            if old is not None and old.text.encode(errors="replace") != old.bytes:
-                raise RefusedError(f"{key!r} is not text; use entry(), and set() with if_revision")
             value = await driver.get().call(functools.partial(change, None if old is None else old.text))
             revision, ttl, lease = (0, None, None) if old is None else (old.revision, old.ttl, old.lease)
             step = _step_of(key, value, revision, ttl, lease)

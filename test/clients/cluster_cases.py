@@ -86,3 +86,16 @@ def test_a_full_block_store_prevents_the_move_of_a_file_with_permissions():
         raises(surfstore.RefusedError, client.files.move, "full/private", "full/a")
         raises(surfstore.RefusedError, client.files.move, "full/public", "full/b")
     assert [each.name for each in client.files.list("full/")] == ["full/private", "full/public"]
+
+
+def test_an_entry_that_is_not_utf8_refuses_only_its_text():
+    client.keys.set("latin1", b"caf\xe9")
+    [entry] = client.keys.list("latin1")
+    assert "get_bytes()" in str(raises(surfstore.RefusedError, lambda: entry.text))
+    assert entry.bytes == b"caf\xe9" and "latin1" in repr(entry)
+    assert {entry} == {client.keys.entry("latin1"), next(client.keys.watch("latin1")).entry}
+
+
+def test_update_passes_on_a_stop_iteration_of_its_callback():
+    raises(StopIteration, client.keys.update, "exhausted", lambda _: next(iter([])))
+    assert client.keys.get("exhausted") is None

@@ -13,7 +13,7 @@ import {
 } from '../../lab/cluster/cluster.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
 import { until, within } from '../../lab/cluster/waiting.js';
-import { connect } from '../../src/client/index.js';
+import { connect, type KeyEntry } from '../../src/client/index.js';
 import { addressOf, readClusterFile } from '../../src/config/clusterFile.js';
 import { addCases, python } from './pythonCases.js';
 
@@ -38,6 +38,20 @@ describe('the Python client', function () {
     after(stopEverything);
 
     addCases('cluster_cases', () => cluster.configFile);
+
+    it('writes bytes whose entries refuse only their text in TypeScript too', async () => {
+      await run(`client.keys.set("bytes", b"caf\\xe9")`);
+      const client = connect(cluster.configFile);
+      atEnd(() => client.close());
+      const { keys } = client;
+      for (const entries of [keys.list('bytes'), keys.watch('bytes'), keys.versions('bytes')]) {
+        const entry = (await entries.next()).value as KeyEntry;
+        await entries.return?.();
+        expect(() => entry.text).to.throw('getBytes()');
+        expect(entry.bytes().toString('latin1')).to.equal('café');
+        expect(JSON.stringify(entry)).to.include('"name":"bytes"');
+      }
+    });
 
     it('says why a lock and a watch wait if it expects TLS from a plain server', async () => {
       const programs = ['lock("k")', 'keys.watch("k").__next__()'].map((call) =>

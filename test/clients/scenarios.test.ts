@@ -43,17 +43,14 @@ const LINE = '2026-11-28T14:03:00.120Z';
 /** `a` has the note `first`. `p` is a prefix of the scenario's own. */
 const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<void>> = {
   async 'text and bytes keep their values'(a, b, p) {
-    for (const text of ['', 'café 🌊', '42', '"quoted"', '\ufeff\0\r\n']) {
+    for (const text of ['', 'café 🌊', '42', '"quoted"', '\ufeff\0\r\n', '\ufffd']) {
       const revision = await a.call('keys.set', [p, text]);
       expect(await b.call('keys.entry', [p])).to.deep.equal({ name: p, revision, text });
       expect(await b.call('keys.getBytes', [p])).to.deep.equal(Buffer.from(text));
     }
     const bytes = Buffer.from('ff00e282', 'hex');
     await a.call('keys.set', [p, bytes]);
-    expect([await b.call('keys.getBytes', [p]), await b.call('keys.get', [p])]).to.deep.equal([
-      bytes,
-      '\ufffd\0\ufffd',
-    ]);
+    expect(await b.call('keys.getBytes', [p])).to.deep.equal(bytes);
     expect(await b.call('keys.get', [`${p}missing`])).to.equal(undefined);
     expect(await a.failure('keys.set', [p, 42])).to.equal('usage');
   },
@@ -281,10 +278,13 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
     });
   },
 
-  async 'an update refuses a value that is not UTF-8'(a, p) {
-    await a.call('keys.set', [p, Buffer.of(0xe9)]);
+  async 'a value that is not UTF-8 has no text'(a, p) {
+    const bytes = Buffer.from('"caf\xe9"', 'latin1');
+    await a.call('keys.set', [p, bytes]);
+    expect(await a.failure('keys.get', [p])).to.equal('refused');
+    expect(await a.failure('keys.getJson', [p])).to.equal('refused');
     expect(await a.failure('keys.update', [p, '+'])).to.equal('refused');
-    expect(await a.call('keys.getBytes', [p])).to.deep.equal(Buffer.of(0xe9));
+    expect(await a.call('keys.getBytes', [p])).to.deep.equal(bytes);
   },
 
   async 'a generator that is empty, or shorter than its size, leaves the old version'(a, p) {

@@ -119,7 +119,7 @@ export abstract class Collection<Entry> {
     const client = withLimits(this.client, requireOptions(options));
     for await (const version of versionsOf(client, this.of, requireName(name, this.of))) {
       if (options.signal?.aborted === true) throw abortError(options.signal, 'notDone');
-      yield { ...this.changeOf(version), time: version.time };
+      yield Object.assign(this.changeOf(version), { time: version.time });
     }
   }
 
@@ -131,7 +131,7 @@ export abstract class Collection<Entry> {
   }
 
   /** @internal */
-  protected abstract entryOf(record: NamedRecord): Entry;
+  protected abstract entryOf(record: NamedRecord): Entry & object;
 
   private async *changes(
     prefix: string,
@@ -158,11 +158,12 @@ export abstract class Collection<Entry> {
     }
   }
 
+  /** Extends the entry, because a copy would lack the `text` that refuses a binary value. */
   private changeOf(record: NamedRecord & Attribution): Change<Entry> {
     const { name, revision } = record;
     return liveRecord(record) === undefined
       ? { type: 'delete', name, revision, ...attributionOf(record) }
-      : { type: 'set', ...this.entryOf(record), ...attributionOf(record) };
+      : Object.assign(this.entryOf(record), { type: 'set' } as const, attributionOf(record));
   }
 
   /** Hides the entries in which sync keeps permissions and times. */

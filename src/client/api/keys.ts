@@ -17,7 +17,7 @@ export interface KeyEntry {
   readonly name: string;
   /** The revision of the last write. */
   readonly revision: number;
-  /** The value as UTF-8 text, in which invalid bytes appear as U+FFFD. */
+  /** The value as text. If it is not UTF-8, reading this member throws a {@link ClientError} with the code `refused`. */
   readonly text: string;
   /** The time to live that the key was written with. */
   readonly ttlMs: number | undefined;
@@ -44,7 +44,11 @@ export interface SetOptions extends WriteOptions {
  * @group The client
  */
 export class Keys extends Collection<KeyEntry> {
-  /** Returns the value as text, or undefined if the key does not exist. */
+  /**
+   * Returns the value as text, or undefined if the key does not exist.
+   *
+   * @throws {@link ClientError} `refused` if the value is not UTF-8
+   */
   async get(key: string, options?: ReadOptions): Promise<string | undefined> {
     return (await this.entry(key, options))?.text;
   }
@@ -89,7 +93,6 @@ export class Keys extends Collection<KeyEntry> {
       const isLate = (): boolean => operation.remainingMs() <= reserve.ms;
       for (let lateError = noTimeToWrite; ; lateError = keepsChanging) {
         const old = await reserve.measure('read', this.entry(key, limits()));
-        if (old?.bytes().equals(Buffer.from(old.text)) === false) throw notText(key);
         const changing = Promise.resolve(change(old?.text, old)).then((value) => ({ value }));
         const changed = await operation.within(changing).finally(() => operation.checkAborted());
         if (changed === undefined || isLate()) throw lateError(key);
@@ -108,8 +111,8 @@ export class Keys extends Collection<KeyEntry> {
   /** @internal */
   protected entryOf({ name, revision, value, encoding, ttl_ms: ttlMs, lease }: KeyRecord): KeyEntry {
     const bytes = (): Buffer => Buffer.from(plainTextOf(value), encoding);
-    const text = encoding === undefined ? plainTextOf(value) : bytes().toString();
     const json = (): never => {
+      const { text } = entry;
       try {
         return JSON.parse(text.replace(/^\uFEFF/, '')) as never;
       } catch (cause) {
@@ -118,13 +121,17 @@ export class Keys extends Collection<KeyEntry> {
         });
       }
     };
-    return { name, revision, text, ttlMs, lease, bytes, json };
+    const text = encoding === undefined ? plainTextOf(value) : '';
+    const entry = { name, revision, text, ttlMs, lease, bytes, json };
+    if (encoding === undefined) return entry;
+    // Only bytes that are not UTF-8 have an encoding. A program can still list, copy and log their entries.
+    return Object.defineProperty(entry, 'text', { enumerable: false, get: () => refuseText(name) });
   }
 }
 
-function notText(key: string): ClientError {
-  const message = `the value of the key ${JSON.stringify(key)} is not UTF-8 text, so nothing was changed; use entry(), and set() with ifRevision`;
-  return new ClientError('refused', message, 'notDone');
+function refuseText(key: string): never {
+  const message = `the value of the key ${JSON.stringify(key)} is not UTF-8 text; read it with getBytes(), or with bytes() of its entry`;
+  throw new ClientError('refused', message, 'notDone');
 }
 
 function keepsChanging(key: string): ClientError {
