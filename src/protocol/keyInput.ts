@@ -51,7 +51,7 @@ function checkParts(value: unknown, levels: number): void {
   // JSON can hold numbers that become infinite when they are read, and `exposeRounding` adds more.
   if (typeof value === 'number' && !Number.isFinite(value))
     throw new InputError(
-      'a number in the value is too large, and would be rounded: put it in quotes, or store the value as text',
+      'a number in the value is too large, too small or too precise, and would be rounded: put it in quotes, or store the value as text',
     );
   if (typeof value !== 'object' || value === null) return;
   if (levels === 0) throw new InputError(`the value is nested more than ${DEPTH_MAX} lists or objects deep`);

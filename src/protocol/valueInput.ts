@@ -50,26 +50,43 @@ export function outsideStrings(json: string): string {
   return json.replaceAll(/\\./g, '  ').replaceAll(/"[^"]*"?/g, (text) => '"'.padEnd(text.length - 1) + '"');
 }
 
-/** The integers of a JSON text that would be printed back as another number, such as most 64-bit ids. */
-export function findRoundedIntegers(json: string): { readonly digits: string; readonly index: number }[] {
-  if (json.startsWith('"') || !/(?:^|[\s:,[-])\d{16}/.test(json)) return [];
-  return [...outsideStrings(json).matchAll(/(?<![\d.eE+-])-?[1-9]\d{15,}(?![\d.eE])/g)]
-    .map(({ 0: digits, index }) => ({ digits, index }))
-    .filter(({ digits }) => {
-      // Like JSON.stringify, this gives the fewest digits that identify the double.
-      const [mantissa = '', exponent] = Number(digits).toExponential().split('e');
-      const length = Number(exponent) + (digits.startsWith('-') ? 2 : 1);
-      return mantissa.replace('.', '').padEnd(length, '0') !== digits;
-    });
+/** Enough digits to identify any double, so programs print no more. */
+const DIGITS_MAX = 17;
+/** Spares most texts the search: 16 digits before the point, 18 significant digits, or a tiny magnitude. */
+const MAYBE_ROUNDED =
+  /(?:^|[\s:,[-])(?:\d{16}|[1-9][\d.]{18}|0\.0*[1-9]\d{17}|0\.0{200})|\d[eE]-\d{3,}(?:[\s,\]}]|$)/;
+const NUMBER = /(?<![\d.eE+-])-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?(?![\d.eE])/g;
+
+/** The numbers of a JSON text that a double cannot hold, such as most 64-bit ids. */
+export function findRoundedNumbers(json: string): { readonly digits: string; readonly index: number }[] {
+  if (json.startsWith('"') || !MAYBE_ROUNDED.test(json)) return [];
+  const rounded = [];
+  for (const { 0: digits, index } of outsideStrings(json).matchAll(NUMBER))
+    if (isRounded(digits)) rounded.push({ digits, index });
+  return rounded;
+}
+
+/** An integer must be printed back as it is. A fraction may move to the nearest double, but not lose digits. */
+function isRounded(number: string): boolean {
+  if (number.length < 16 && !/e/i.test(number)) return false;
+  const digits = significantDigits(number);
+  const double = Number(number);
+  if (digits.length > DIGITS_MAX || (double === 0 && digits !== '')) return true;
+  // Like JSON.stringify, `toExponential` gives the fewest digits that identify the double.
+  return /^-?\d+(?:\.0+)?$/.test(number) && digits !== significantDigits(double.toExponential());
+}
+
+function significantDigits(number: string): string {
+  return /^-?0*([1-9](?:\d*[1-9])?)/.exec(number.replace('.', ''))?.[1] ?? '';
 }
 
 /**
- * Makes each integer that would be rounded infinite. Parsing would hide the rounding, whereas `checkValue` refuses an
+ * Makes each number that would be rounded infinite. Parsing would hide the rounding, whereas `checkValue` refuses an
  * infinite number, and a member that nobody reads stays legal. Positions stay the same.
  */
 export function exposeRounding(json: string): string {
   let exposed = '';
-  for (const { digits, index } of findRoundedIntegers(json))
+  for (const { digits, index } of findRoundedNumbers(json))
     exposed += json.slice(exposed.length, index) + '1e999'.padEnd(digits.length);
   return exposed + json.slice(exposed.length);
 }

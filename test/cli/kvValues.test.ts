@@ -51,7 +51,9 @@ describe('command line: the value of a key', () => {
         `[${'"a secret", '.repeat(9)}no, 1, 2, 3, 4, 5]`,
         /^the value is not JSON: Unexpected character at position 110$/,
       ],
-      ['{"a\\n": 1234567890123456789}', /has an integer at position 8 that would be rounded/],
+      ['{"a\\n": 1234567890123456789}', /has a number at position 8 that would be rounded/],
+      ['1234567890123456.78', /has a number at position 0 that would be rounded/],
+      ['[1e-400]', /has a number at position 1 that would be rounded/],
       ['1e999', /a number is too large to be stored$/],
       ['[{"key": "a:", "value": {"b": 1}, "key": "c"}]', /has the same name twice in one object/],
     ] as const)

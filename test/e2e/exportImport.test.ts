@@ -190,7 +190,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       [],
       /without --keys-only, or store empty values/,
     ],
-    [`${A}{"key":"b","value":[1234567890123456789]}`, [], /line 2, has an integer .* would be rounded/],
+    [`${A}{"key":"b","value":[1234567890123456789]}`, [], /line 2, has a number .* would be rounded/],
     [lines({ header: {}, count: 4 }), [], /--count-only/],
     [Buffer.from(`\ufeff${A}`, 'utf16le'), [], /is not UTF-8/],
     [lines({ ...etcd, more: true }), [], /etcd has more keys/],

@@ -4,10 +4,16 @@ import { Cluster } from '../../lab/cluster/cluster.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { HistoryServer } from './historyServer.js';
+import { runScript } from './shell.js';
 
 describe('a command that would lose, change or reveal something', function () {
   this.timeout(120_000);
   const server = new HistoryServer();
+  const timeOfLast = (name: string) =>
+    until(
+      'the write has a time',
+      async () => (await server.client.getVersions({ of: 'keys', name })).versions[0]?.time,
+    );
 
   for (const { script, advice } of [
     { script: 'echo x | surfstore kv put app/k', advice: "--json '[]'" },
@@ -71,16 +77,36 @@ describe('a command that would lose, change or reveal something', function () {
     expect(await server.output('surfstore kv get app/bytes --raw | base64')).to.equal('/wA=\n');
   });
 
+  it('takes U+FFFD in an argument as text, but not in place of invalid bytes', async () => {
+    const set = (bytes: string) =>
+      runScript(`surfstore kv set app/mark "$(printf '${bytes}')"`, { env: server.env });
+    expect(await set('a\\357\\277\\275')).to.include({ status: 0 });
+    expect(await set('b\\351')).to.include({ status: 2 });
+    expect(await server.values('app/mark')).to.deep.equal(['a\ufffd']);
+  });
+
+  for (const { command, output } of [
+    { command: 'kv export app/now/ --format env --at', output: 'k=new\n' },
+    { command: 'kv get app/now/k --raw --at', output: 'new' },
+    { command: 'revert app/now/k --keys --to', output: '0 restored' },
+  ])
+    it(`sees a write that has no timestamp yet, in ${command} the present time`, async () => {
+      await server.write({ key: 'app/now/k', value: 'old' });
+      await timeOfLast('app/now/k');
+      await server.write({ key: 'app/now/k', value: 'new' });
+      const writtenAtMs = Date.now();
+      await until('the next millisecond', () => Date.now() > writtenAtMs);
+      const { status, stdout, stderr } = await server.run(`surfstore ${command} ${new Date().toISOString()}`);
+      expect(stderr).not.to.include('timestamps');
+      expect(status).to.equal(0);
+      expect(stdout).to.include(output);
+    });
+
   it('neither reads nor reverts a key at a time that its timestamps leave in doubt', async () => {
-    const timeOfLast = () =>
-      until(
-        'the write has a time',
-        async () => (await server.client.getVersions({ of: 'keys', name: 'app/t' })).versions[0]?.time,
-      );
     await server.write({ key: 'app/t', value: 'old' });
-    await timeOfLast();
+    await timeOfLast('app/t');
     const revision = await server.write({ key: 'app/t', value: 'new' });
-    const time = new Date(Date.parse(await timeOfLast()) - 1).toISOString();
+    const time = new Date(Date.parse(await timeOfLast('app/t')) - 1).toISOString();
     for (const command of [`kv get app/t --at ${time}`, `revert app/t --keys --to ${time}`])
       await server.expectFailure(`surfstore ${command}`, 1, ` or ${revision}\n`);
     expect(await server.values('app/t')).to.deep.equal(['new']);

@@ -1,4 +1,6 @@
-import { findRoundedIntegers, notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
+import { isUtf8 } from 'node:buffer';
+import { readFileSync } from 'node:fs';
+import { findRoundedNumbers, notJson, outsideStrings, valueOfBytes } from '../../protocol/valueInput.js';
 import type { JsonValue, KeyStep } from '../../client/index.js';
 import { UsageError } from './command.js';
 import { nameOf, readBytes, readInput } from './inputFile.js';
@@ -131,24 +133,25 @@ function parsed(text: string, name: string): JsonValue {
 }
 
 /**
- * Numbers are stored as doubles, which cannot hold every integer above 2^53, such as a 64-bit id.
+ * Numbers are stored as doubles, which cannot hold a 64-bit id, or a fraction with more than 17 digits.
  * @throws CommandError
  */
 export function requireExactNumbers(json: string, name: string): void {
-  const [rounded] = findRoundedIntegers(json);
+  const [rounded] = findRoundedNumbers(json);
   if (rounded !== undefined)
     throw new UsageError(
-      `${name} has an integer at position ${rounded.index} that would be rounded: put it in quotes, or store the text with kv set`,
+      `${name} has a number at position ${rounded.index} that would be rounded: put it in quotes, or store the text with kv set`,
     );
 }
 
 /**
- * Refuses the stray characters that `$(cat FILE)` leaves in an argument if the file was saved on Windows. Node.js has
- * already replaced the bytes that are not UTF-8.
+ * Refuses the stray characters that `$(cat FILE)` leaves in an argument if the file was saved on Windows.
  * @throws CommandError
  */
 export function intact(text: string, name: string): string {
-  const [, stray] = STRAY_CHARACTERS.find(([pattern]) => pattern.test(text)) ?? [];
+  const stray = hasLostBytes(text)
+    ? 'is not UTF-8: convert it with iconv'
+    : STRAY_CHARACTERS.find(([pattern]) => pattern.test(text))?.[1];
   if (stray === undefined) return text;
   throw new UsageError(`${name} ${stray}; kv set --file stores the exact bytes of a file`);
 }
@@ -156,8 +159,18 @@ export function intact(text: string, name: string): string {
 const STRAY_CHARACTERS = [
   [/^\ufeff/, 'begins with a byte order mark: remove it'],
   [/\r$/, "ends with a carriage return: remove it with tr -d '\\r'"],
-  [/\ufffd/, 'is not UTF-8: convert it with iconv'],
 ] as const;
+
+/** Node.js puts U+FFFD in place of the invalid bytes of an argument. Only Linux shows whether it has done so. */
+function hasLostBytes(argument: string): boolean {
+  if (!argument.includes('\ufffd')) return false;
+  try {
+    const typed = readFileSync('/proc/self/cmdline');
+    return !isUtf8(typed) || !typed.includes(argument);
+  } catch {
+    return true;
+  }
+}
 
 function isJsonContainer(text: string): boolean {
   try {

@@ -92,7 +92,7 @@ describe('api: JSON messages', () => {
     });
   });
 
-  it('refuses an integer in a value that would come back as another number', async () => {
+  it('refuses a number in a value that would come back as another number', async () => {
     const messages = await Messages.leading();
     const send = (value: string): Promise<unknown> =>
       messages.send(`{"type":"put","sent_ns":1234567890123456789,"payload":{"key":"k","value":${value}}}`);
@@ -100,6 +100,13 @@ describe('api: JSON messages', () => {
     for (const value of [
       '{"id":1234567890123456789}',
       '-9007199254740993',
+      '9007199254740993.0',
+      '1234567890123456.78',
+      '{"a": -0.000123456789012345678}',
+      '1.23456789012345678e5',
+      '[1e-400]',
+      '-0.1E-330',
+      `0.${'0'.repeat(400)}1`,
       `[${long},9007199254740993]`,
       `[9007199254740993,${long}]`,
     ])
@@ -109,7 +116,9 @@ describe('api: JSON messages', () => {
       '1234567890123456800',
       '-9007199254740992',
       `1${'0'.repeat(23)}`,
-      '0.12345678901234567891',
+      '0.10000000000000001',
+      '[-0.00012345678901234567,9.9999999999999992e+22,4.9e-324]',
+      '[1.50000000000000000000,0e-400,9007199254740992.0]',
       '["\\" 1234567890123456789"]',
     ]) {
       expect(await send(value), value).to.deep.equal(success);
