@@ -176,11 +176,16 @@ describe(`settings in JSON (seed ${SEED})`, () => {
 describe('settings in a .env file', () => {
   itReads('env', {
     'unquoted values': [
-      "# note\n\nA=1.10\n  export B = x y  # note\nC=\nD=a#b=c\nE= # note\nF=${A}/$B\nG=it's\nexport=1\nH=#fff",
-      { A: '1.10', B: 'x y', C: '', D: 'a#b=c', E: '', F: '${A}/$B', G: "it's", export: '1', H: '#fff' },
+      "# note\n\nA=1.10\n  export B = x y  # note\nC=\nD=a#b=c\nE= # note\nF=$5 pa$$word$\nG=it's\nexport=1\nH=#fff",
+      { A: '1.10', B: 'x y', C: '', D: 'a#b=c', E: '', F: '$5 pa$$word$', G: "it's", export: '1', H: '#fff' },
     ],
     'dollar signs': [`A='k9\\$Tw'\nB="k9$Tw"\nC="k9\\\\$Tw"`, { A: 'k9\\$Tw', B: 'k9$Tw', C: 'k9\\$Tw' }],
+    'references in single quotes, and hashes of passwords': [
+      "A=1\nB='${A} $A $(id)'\nC=$2y$10$N9qo8uLO",
+      { A: '1', B: '${A} $A $(id)', C: '$2y$10$N9qo8uLO' },
+    ],
     'an empty value after a token': [`A=${'f'.repeat(32)}\nAPI=`, { A: 'f'.repeat(32), API: '' }],
+    'alternating quotes, and names with slashes': [`export db/a='it'"'"'s $HOME'`, { 'db/a': "it's $HOME" }],
     'values in backticks': ['A=`x # "y"\nB=\\n`', { A: 'x # "y"\nB=\\n' }],
     'quoted values': [
       'A="a\\n\\"b\\" \\\\ \\d # c" # note\nB=\' \\n$x\\\'\nC="1\n# 2\nD=3"\nE=""',
@@ -194,6 +199,12 @@ describe('settings in a .env file', () => {
     ['A=1\nB="secret\\$Tw"', 2, 'single quotes'],
     ['A="1\nsecret\\`"', 2, 'single quotes'],
     ['A="secret\\\\\\!"', 1, 'single quotes'],
+    ['APP_NAME=secret\nMAIL_FROM="${APP_NAME}"', 2, 'single quotes'],
+    ['URL=secret$host/x\nhost=db1', 1, 'single quotes'],
+    [`a=1\nB='1\n'"2\nsecret$a"`, 4, 'single quotes'],
+    ['A=${PORT:-secret}', 1, 'single quotes'],
+    ['A=$HOME/secret', 1, 'single quotes'],
+    ['A="$(cat secret)"', 1, 'single quotes'],
     ['A=secret\\$Tw', 1, 'single quotes'],
     ["export A=$'secret\\n'", 1, 'single quotes'],
     [`A=${'x'.repeat(76)}\nsecret0=`, 2, 'continue the Base64'],

@@ -9,6 +9,9 @@ import { SETTINGS_MIB_MAX } from './settings/settingsFile.js';
 import { writeSettings } from './settings/settingsText.js';
 
 const ADVICE = 'to export all kinds of keys, omit --format';
+const ENV_LIMITS =
+  'where a name must be one that a shell can assign, and a value cannot have a carriage return, or both an apostrophe ' +
+  'and one of " $ ` \\; give the keys to a program with the command run, or export them with --format json';
 
 /** @throws CommandError, which names the keys that would not come back unchanged */
 export async function settingsExport(
@@ -17,24 +20,25 @@ export async function settingsExport(
   format: SettingsFormat,
 ): Promise<string> {
   if (keys.length === 0) throw new UsageError('there is no key to export');
-  const exactText = async (part: readonly KeyRecord[]): Promise<string | undefined> => {
+  const exactText = async (part: readonly KeyRecord[], as = format): Promise<string | undefined> => {
     if (part.some(({ value, encoding }) => typeof value !== 'string' || encoding !== undefined))
       return undefined;
     const text = await writeSettings(
       part.map(({ name, value }) => [name.slice(prefix.length), value as string]),
-      format,
+      as,
     );
     if (Buffer.byteLength(text) > SETTINGS_MIB_MAX * 1024 * 1024)
       throw new UsageError(`an import reads at most ${SETTINGS_MIB_MAX} MiB of settings; ${ADVICE}`);
-    return (await comesBack(part, text, prefix, format)) ? text : undefined;
+    return (await comesBack(part, text, prefix, as)) ? text : undefined;
   };
   const text = await exactText(keys);
   if (text !== undefined) return text;
   const refused: string[] = [];
   for (const key of keys) if ((await exactText([key])) === undefined) refused.push(shown(key.name));
+  const isText = format === 'env' && (await exactText(keys, 'json')) !== undefined;
   throw new UsageError(
     `${refused.length === 0 ? 'these keys together' : listedBriefly(refused)} would not come back unchanged from ${format}, ` +
-      `which holds only text${format === 'env' ? ', under names of letters, digits and _ . / -' : ''}; ${ADVICE}`,
+      (isText ? ENV_LIMITS : `which holds only text; ${ADVICE}`),
   );
 }
 

@@ -10,13 +10,20 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '
 const DISPUTED_ESCAPE = /(?<!\\)(?:\\\\)*\\[$`!]/;
 const DISPUTED =
   "tools disagree on \\$, \\`, \\! and $'...'; put the value in single quotes, exactly as it should be stored";
+const EXPANDED =
+  'tools disagree on whether $ is expanded here; write the value out, or put it in single quotes to store it as it is';
 /** Base64 on two lines, the second of which looks like an empty variable. */
 const WRAPPED_BASE64 = /^(?:[A-Za-z\d+/]{60,}\n[A-Za-z\d/]+|[A-Za-z\d+/]{16,}\n(?=.*[a-z/])[A-Za-z\d/]+)=$/;
+
+/** The names that follow a `$`, each with its first line. */
+type References = Map<string, number>;
 
 /** @param text with line feeds as its line ends @throws LineError */
 export function* readEnv(text: string): Generator<Setting, void, undefined> {
   const endOfLine = (from: number): number =>
     text.includes('\n', from) ? text.indexOf('\n', from) : text.length;
+  const names = new Set<string>();
+  const references: References = new Map();
   let previousValue = '';
   for (let at = 0, line = 1; at < text.length; line += 1) {
     const row = text.slice(at, endOfLine(at));
@@ -36,16 +43,18 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
         line,
         'this line is neither NAME=VALUE nor a comment with #; put a value of several lines in quotes',
       );
+    names.add(name);
     const quote = row.charAt(opening.length);
     if (!QUOTES.includes(quote)) {
       const value = withoutComment(row.slice(row.indexOf('=') + 1)).trim();
       if (/\\[$`!]|^\$'/.test(value)) throw new LineError(line, DISPUTED);
+      checkDollars(value, line, references);
       yield { name, line, value };
       previousValue = value;
       continue;
     }
     const from = rowAt + opening.length;
-    const { value, end } = readQuoted(text, from, line);
+    const { value, end } = readQuoted(text, from, line, references);
     at = endOfLine(end) + 1;
     if (!BLANK_OR_COMMENT.test(text.slice(end, at)))
       throw new LineError(
@@ -55,19 +64,42 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
     yield { name, line, value };
     line += lineAt(text.slice(from, end), Infinity) - 1;
   }
+  for (const [name, line] of references) if (names.has(name)) throw new LineError(line, EXPANDED);
+}
+
+/**
+ * Shells, Compose and many libraries expand `$`, and Node.js does not. Refuses `${…}`, `$(…)` and a word like `$HOME`.
+ * Any other name may be part of a password, so it counts only if the file defines it.
+ *
+ * @param text a part of a value that is unquoted or in double quotes @throws LineError
+ */
+function checkDollars(text: string, firstLine: number, references: References): void {
+  for (const [at, row] of text.split('\n').entries()) {
+    if (/\$[{(]|(?<![\w$])\$[A-Z_][A-Z\d_]+\b/.test(row)) throw new LineError(firstLine + at, EXPANDED);
+    for (const [, name = ''] of row.matchAll(/\$(\w+)/g))
+      if (!references.has(name)) references.set(name, firstLine + at);
+  }
 }
 
 /** As in a shell, parts in single and in double quotes may alternate: `'it'"'"'s'`. @throws LineError */
-function readQuoted(text: string, start: number, line: number): { value: string; end: number } {
+function readQuoted(
+  text: string,
+  start: number,
+  line: number,
+  references: References,
+): { value: string; end: number } {
   let value = '';
-  for (let from = start; ;) {
+  for (let from = start, partLine = line; ;) {
     const quote = text.charAt(from);
     const to = findClosingQuote(text, from + 1, quote);
     if (to < 0) throw new LineError(line, 'the value lacks its closing quote');
     const quoted = text.slice(from + 1, to);
-    const disputedAt = quote === '"' ? quoted.search(DISPUTED_ESCAPE) : -1;
-    if (disputedAt >= 0)
-      throw new LineError(line + lineAt(text.slice(start, from + 1 + disputedAt), Infinity) - 1, DISPUTED);
+    if (quote === '"') {
+      const disputedAt = quoted.search(DISPUTED_ESCAPE);
+      if (disputedAt >= 0) throw new LineError(partLine + lineAt(quoted, disputedAt) - 1, DISPUTED);
+      checkDollars(quoted, partLine, references);
+    }
+    partLine += lineAt(quoted, Infinity) - 1;
     value +=
       quote === '"'
         ? quoted.replace(/\\([^])/g, (escape, letter: string) => ESCAPES[letter] ?? escape)

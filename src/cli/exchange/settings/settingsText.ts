@@ -8,14 +8,15 @@ interface Mapping {
   [name: string]: string | Mapping;
 }
 
-/** A shell that reads the file must find nothing to run in a name. */
-const ENV_NAME = /^[\p{L}\p{N}_.][\p{L}\p{M}\p{N}_./-]*$/u;
+/** Bash does not let a script set these, or changes them by itself. */
+const SHELL_VARIABLE =
+  /^(?:_|BASH(?:OPTS|PID|_[A-Z\d]+)|COMP_WORDBREAKS|DIRSTACK|EPOCH(?:REALTIME|SECONDS)|E?UID|FUNCNAME|GROUPS|HISTCMD|LINENO|OPTIND|PIPESTATUS|PPID|S?RANDOM|SECONDS|SHELLOPTS)$/;
 /** YAML allows these only as escapes, or reads them as line breaks. */
 const NOT_PRINTABLE = /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g;
 /** An import allows 100 levels, so the rest of a name stays in one piece. */
 const DEPTH_MAX = 50;
 
-/** The text lacks the entries whose names the format cannot hold. */
+/** The text lacks the entries that the format cannot hold. */
 export async function writeSettings(entries: readonly Entry[], format: SettingsFormat): Promise<string> {
   if (format === 'env') return entries.map(([name, value]) => envLine(name, value)).join('');
   const mapping = nested(entries, 0);
@@ -54,17 +55,16 @@ function nested(entries: readonly Entry[], depth: number): Mapping {
   );
 }
 
-/** A shell would run `db/host=x` as a command, but refuses it after `export`. */
+/** Empty unless sh, bash and `node --env-file` all read the line in the same way. */
 function envLine(name: string, value: string): string {
-  if (!ENV_NAME.test(name)) return '';
-  return `${/^[A-Za-z_]\w*$/.test(name) ? '' : 'export '}${name}=${envWord(value)}\n`;
+  const quote = envQuote(value);
+  if (quote === undefined || !/^[A-Za-z_]\w*$/.test(name) || SHELL_VARIABLE.test(name)) return '';
+  return `${name}=${quote}${value}${quote}\n`;
 }
 
-/** Quotes a value so that a shell expands nothing in it. An import reads a plain carriage return as a line end. */
-function envWord(value: string): string {
-  if (/^[\w./:,@%+-]+$/.test(value)) return value;
-  const inDoubleQuotes = (text: string): string => `"${text.replaceAll('\r', '\\r')}"`;
-  // Libraries for `.env` files read only one pair of quotes.
-  if (/['\r]/.test(value) && !/["$`\\!]/.test(value)) return inDoubleQuotes(value);
-  return `'${value.replaceAll(/['\r]+/g, (text) => `'${inDoubleQuotes(text)}'`)}'`;
+/** Node.js reads only one pair of quotes, knows no escape for a quote, and drops carriage returns. */
+function envQuote(value: string): string | undefined {
+  if (/^[\w./:,@%+-]+$/.test(value)) return '';
+  if (!/['\r]/.test(value)) return "'";
+  return /["$`\\\r]/.test(value) ? undefined : '"';
 }
