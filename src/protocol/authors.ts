@@ -84,7 +84,12 @@ export function filterText({ by, byKind, byNote }: AuthorFilter): string {
 
 export const REVERT_NOTE = 'revert to ';
 
-/** The note of a revert's writes, unless the user has chosen another. */
-export function revertNote(target: number | string, filter: AuthorFilter = {}): string {
-  return cleanNote(`${REVERT_NOTE}${target}${isFiltering(filter) ? `, only ${filterText(filter)}` : ''}`);
+/**
+ * The note of a revert's writes, unless the user has chosen another. The short form leaves room for a commit's id.
+ * @param target undefined for the undo of a whole commit
+ */
+export function revertNote(target: number | string | undefined, filter: AuthorFilter = {}): string {
+  const full = `${REVERT_NOTE}${target ?? ''}${isFiltering(filter) ? `, only ${filterText(filter)}` : ''}`;
+  const isShort = filter.byNote !== undefined && (target === undefined || full.length > NOTE_CHARS_MAX);
+  return cleanNote(isShort ? `${REVERT_NOTE}before ${filter.byNote}` : full);
 }

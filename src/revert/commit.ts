@@ -5,7 +5,7 @@ import { liveRecord } from '../protocol/records.js';
 import { listedBriefly } from '../util/format.js';
 import type { HistorySource } from './historySource.js';
 import { type Comparison, contentOf, type Plan, type Scope } from './plan.js';
-import { RevertError, type RevertStore } from './store.js';
+import { NothingFoundError, RevertError, type RevertStore } from './store.js';
 
 /**
  * The revision before the commit's first change. The history keeps no notes of the changes that it has discarded, so it
@@ -35,12 +35,14 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
               `If the commit began with revision ${revision}, add --to ${revision - 1} --delete-newer; otherwise import the earlier commit`,
           );
       }
-    throw new RevertError(
-      `no change since revision ${oldest}, where the history begins, is by ${filterText(scope)}; ` +
-        (similar === undefined
-          ? 'see kv log --prefix'
-          : `give the whole note, such as ${JSON.stringify(similar)}`),
-    );
+    const problem = `no change since revision ${oldest}, where the history begins, is by ${filterText(scope)}`;
+    if (similar !== undefined)
+      throw new RevertError(`${problem}; give the whole note, such as ${JSON.stringify(similar)}`);
+    if (hadKeys && !hasEarlierCommit)
+      throw new RevertError(
+        `${problem}, but the last commit under this prefix is older than that; to undo it, import the earlier commit`,
+      );
+    throw new NothingFoundError(`${problem}; see kv log --prefix`);
   });
 }
 

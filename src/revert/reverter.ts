@@ -16,7 +16,7 @@ import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } f
 import { previewsOf } from './previews.js';
 import { Report, type RevertListener } from './report.js';
 import { reportSteps, StepWriter } from './steps.js';
-import { type Past, RevertError, type RevertStore } from './store.js';
+import { NothingFoundError, type Past, RevertError, type RevertStore } from './store.js';
 import { isSelective, selectionText } from './selection.js';
 
 export interface RevertRequest extends Scope {
@@ -28,9 +28,6 @@ export interface RevertRequest extends Scope {
   /** The revision of a dry run that the user has reviewed. The names that have changed since are left alone. */
   readonly from?: number;
 }
-
-/** Thrown when the scope has no name, either now or at the target. */
-export class NothingFoundError extends RevertError {}
 
 /**
  * One run of `revert` or `undelete`. Both write past versions again as new ones, so they can be reverted too. Each

@@ -15,6 +15,9 @@ export class RevertError extends Error {
   override readonly name = 'RevertError';
 }
 
+/** Thrown when the scope has no name, either now or at the target, or when the filter selects no change. */
+export class NothingFoundError extends RevertError {}
+
 type Blocks = AsyncIterable<Uint8Array>;
 
 /** The calls of the library's `MetadataClient` that a revert makes. */

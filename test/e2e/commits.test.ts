@@ -111,6 +111,48 @@ describe('the undo of a commit', function () {
     expect(await present()).to.deep.equal({ a: 'hotfix', b: '1' });
   });
 
+  it('has the whole id of the commit in its note', async () => {
+    await commit('first', { a: '1' });
+    const { revision } = await client.getHistory();
+    for (const { id, flags } of [
+      { id: 'a1'.repeat(20), flags: [] },
+      { id: 'b2'.repeat(32), flags: ['--to', String(revision)] },
+    ]) {
+      await commit(id, { a: '2' });
+      await undo(id, ...flags);
+      const { versions } = await client.getVersions({ of: 'keys', name: 'app/a', limit: 1 });
+      expect(versions[0]?.note).to.equal(`revert to before ${id}`);
+    }
+  });
+
+  it('accepts with --allow-empty a commit that did not touch the prefix', async () => {
+    expect(await undo('elsewhere', '--allow-empty')).to.include({ status: 0 });
+    await commit('first', { a: '1' });
+    for (const flags of [[], ['--to', String((await client.getHistory()).revision)]]) {
+      const refused = await undo('elsewhere', ...flags);
+      expect([refused.status, refused.stderr.includes('add --allow-empty')]).to.deep.equal([1, true]);
+      const { status, stdout } = await undo('elsewhere', ...flags, '--allow-empty');
+      expect([status, stdout.startsWith('nothing to undo: ')]).to.deep.equal([0, true]);
+    }
+    expect(await present()).to.deep.equal({ a: '1' });
+    expect(await undo('first', '--allow-empty')).to.include({ status: 0 });
+    expect(await present()).to.deep.equal({});
+  });
+
+  it('fails despite --allow-empty for a short note, without --keys, and if the last commit is lost', async () => {
+    const { revision } = await client.getHistory();
+    await commit('3f2a91c7', { a: '1' });
+    expect(await undo('3f2a', '--allow-empty')).to.include({ status: 1 });
+    const ofFiles = callSurfstore(
+      ['revert', 'app/', '--prefix', '--by-note', '3f2a91c7', '--to', String(revision), '--allow-empty'],
+      { env: { ...options().env, SURFSTORE_TOKEN: operator } },
+    );
+    expect([await ofFiles.closed, ofFiles.stderr.includes('add --keys')]).to.deep.equal([1, true]);
+    await client.compactHistory({ of: 'keys' });
+    const { status, stderr } = await undo('3f2a91c7', '--allow-empty');
+    expect([status, stderr.includes('import the earlier commit')]).to.deep.equal([1, true]);
+  });
+
   it('fails for a short note, a wrong author, and without --keys', async () => {
     await commit('3f2a91c7', { a: '1' });
     const short = await undo('3f2a');

@@ -68,6 +68,26 @@ describe('kv import and diff with settings and prefixes', function () {
     expect(await keys()).to.deep.equal(before);
   });
 
+  for (const { format, text } of [
+    { format: 'yaml', text: '' },
+    { format: 'yaml', text: '---\n# no overrides\n' },
+    { format: 'json', text: '{}' },
+    { format: 'json', text: '\n' },
+    { format: 'env', text: '' },
+  ])
+    it(`accept ${JSON.stringify(text)} as ${format}, unless it would delete keys`, async () => {
+      const flags = ['--format', format, '--prefix', 'app/'];
+      const apply = () => imported(text, ...flags, '--delete-missing', 'app/');
+      const compare = () => run('diff', '--file', saved(text), ...flags);
+      expect(await apply()).to.include({ status: 0, stdout: '0 added, 0 changed, 0 deleted, 0 unchanged\n' });
+      expect(await compare()).to.include({ status: 0 });
+      await imported('a: 1', ...yaml);
+      expect(await imported(text, ...flags)).to.include({ status: 0 });
+      expect(await compare()).to.include({ status: 1 });
+      expect(await apply()).to.include({ status: 2 });
+      expect(await keys()).to.deep.equal({ 'app/a': '1' });
+    });
+
   it('show values only with --patch, from the cluster to the file', async () => {
     await imported('a: "old\\n"\nb: "gone\\n"', ...yaml);
     const plan = (...flags: string[]) =>
@@ -113,8 +133,8 @@ describe('kv import and diff with settings and prefixes', function () {
   for (const [text, flags, reason] of [
     ['z: 1\na/b: 1\na:\n  b: 1', yaml, 'line 4: line 2 also gives the key "app/a/b"'],
     ['A=1\nA=1', ['--format', 'env'], 'line 2: line 1 also gives the key "A"'],
-    ['# nothing\n', yaml, 'the file has no key'],
-    ['{}', ['--format', 'json'], 'the file has no key'],
+    ['', [], 'is empty'],
+    ['A=1\nB="${A}"', ['--format', 'env'], 'line 2: tools disagree'],
     ['s: { a: 1 }\nb: 2', [...yaml, '--strip-prefix', 's/'], 'line 2: the key "b" does not begin with "s/"'],
     ['a: 1', [...yaml, '--delete-missing', 'app'], 'cannot reach beyond --prefix'],
     ['a: 1', [...yaml, '--delete-missing', '', '--all'], 'cannot reach beyond --prefix'],

@@ -54,6 +54,8 @@ interface Flags extends ClientFlags, KeyFileFlags, AbsentFlags {
 }
 
 interface Source extends Side {
+  /** A file of settings without any key says that there should be none, so the prefix is not a mistake. */
+  readonly isBlankFile?: boolean;
   readonly permanent: ReadonlyMap<string, FileRecord | KeyRecord>;
   /** Whether the scope has no name, not even an expiring key. */
   readonly isEmpty: boolean;
@@ -138,7 +140,7 @@ async function diff(config: string, given: string, flags: Flags, command: Comman
       );
       for (const name of differing.sort())
         await printDifference(name, before, after, flags, spaces.length === 1 ? undefined : of);
-      if (names.length > 0)
+      if (names.length > 0 || before.isBlankFile === true)
         summaries.push(`${counted(differing.length, 'difference')} in ${counted(names.length, NOUNS[of])}`);
       if (differing.length > 0) process.exitCode = EXIT.failure;
     }
@@ -169,8 +171,9 @@ async function readOtherSide(
   }
   if (file === undefined) return readCluster(contents, scope, at);
   const { records, title } = await KeyFile.read(file, flags);
+  const isBlankFile = records.size === 0 && flags.format !== undefined;
   for (const name of records.keys()) if (!covers(scope, name)) records.delete(name);
-  return toSide(contents, records, title);
+  return { ...toSide(contents, records, title), isBlankFile };
 }
 
 async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Source> {

@@ -68,14 +68,15 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
   if (flags.patch === true && !dryRun) throw new UsageError('--patch needs --dry-run');
   const file = await KeyFile.read(path, flags);
   const names = [...selectPermanent(file.records, file.title).keys()];
-  if (prefix !== undefined && !names.some((name) => name.startsWith(prefix)))
-    throw new UsageError(
-      `${file.title} has no key that begins with ${JSON.stringify(prefix)}; to delete all those keys, use kv delete --prefix`,
-    );
+  if (file.records.size === 0) warn(`${file.title} has no key`);
   await withContents(config, { timeout, note }, async ({ session, blocks }) => {
     const ledger = new WriteLedger(session.connection);
     const store = revertStore(ledger.client, blocks);
     const { comparison, plan } = await planImport(store, file, prefix);
+    if (prefix !== undefined && plan.steps.size > 0 && !names.some((name) => name.startsWith(prefix)))
+      throw new UsageError(
+        `${file.title} has no key that begins with ${JSON.stringify(prefix)}; to delete all those keys, use kv delete --prefix`,
+      );
     if (prefix !== undefined) limitDeletions(plan, file, prefix, flags.assumeComplete === true);
     await requireSizes(plan.steps, file, config);
     const history = await readHistory(store);

@@ -9,7 +9,7 @@ import { contentOf } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { CommandError, terminalText, UsageError } from '../shared/command.js';
 import { requireExactNumbers } from '../shared/givenValues.js';
-import { nameOf, readLongInput } from '../shared/inputFile.js';
+import { nameOf, readLongInput, requireContent } from '../shared/inputFile.js';
 import { Coverage } from './coverage.js';
 import { type KeyFileFlags, requireSeparators } from './keyFileFlags.js';
 import {
@@ -51,7 +51,7 @@ export class KeyFile {
       keys.hasSettings ? SETTINGS_MIB_MAX : KEY_FILE_MIB_MAX,
       keys.adviceOnSize,
     );
-    if (format === undefined) keys.addExport(text);
+    if (format === undefined) keys.addExport(requireContent(file, text));
     else await keys.addSettings(text, format);
     return keys;
   }
@@ -108,7 +108,6 @@ export class KeyFile {
       if (error instanceof LineError) throw this.refuseLine(error.line, error.message);
       throw error instanceof InputError ? this.refuseLine(line, error.message) : error;
     }
-    if (this.records.size === 0) throw this.refuseLine(1, 'the file has no key');
     if (isMisreadExport(values))
       throw this.refuseLine(
         1,

@@ -40,13 +40,21 @@ export async function otherSpaceHint(
   remedy: string,
 ): Promise<string> {
   const other = of === 'files' ? 'keys' : 'files';
+  if (!(await hasHistory(client, { of: other, name, isPrefix }))) return `; for ${other}, ${remedy}`;
+  return `; but the history has ${isPrefix ? `${other} with that prefix` : `a ${NOUNS[other]} of that name`}: ${remedy}`;
+}
+
+/** False also if the history cannot be read quickly. */
+export async function hasHistory(
+  client: MetadataClient,
+  { of, name, isPrefix }: Pick<Scope, 'of' | 'name' | 'isPrefix'>,
+): Promise<boolean> {
   const found = await (
     isPrefix
-      ? client.getActivity({ of: other, prefix: name, limit: 1 }, LIMITS).then(({ bursts }) => bursts)
-      : client.getVersions({ of: other, name, limit: 1 }, LIMITS).then(({ versions }) => versions)
+      ? client.getActivity({ of, prefix: name, limit: 1 }, LIMITS).then(({ bursts }) => bursts)
+      : client.getVersions({ of, name, limit: 1 }, LIMITS).then(({ versions }) => versions)
   ).catch(() => []);
-  if (found.length === 0) return `; for ${other}, ${remedy}`;
-  return `; but the history has ${isPrefix ? `${other} with that prefix` : `a ${NOUNS[other]} of that name`}: ${remedy}`;
+  return found.length > 0;
 }
 
 /** The version of a file on the leader if possible, for a message; undefined if it cannot be read quickly. */

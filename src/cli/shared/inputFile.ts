@@ -22,10 +22,13 @@ export function nameOf(file: string): string {
  * @throws CommandError
  */
 export async function readInput(file: string, config?: string): Promise<string> {
-  return requireText(file, await readBytes(file, config, bytesSentAtLeast));
+  return requireContent(
+    file,
+    utf8Text(await readBytes(file, config, bytesSentAtLeast), nameOf(file), UsageError),
+  );
 }
 
-/** Like {@link readInput}, for text that takes many requests. @param advice for a file that is too large */
+/** Like {@link readInput}, for text that takes many requests, and may be empty. @param advice for a file that is too large */
 export async function readLongInput(file: string, mibMax: number, advice: string): Promise<string> {
   const requireSize = (bytes = 0): void => {
     if (bytes > mibMax * 1024 * 1024)
@@ -38,12 +41,11 @@ export async function readLongInput(file: string, mibMax: number, advice: string
     requireSize((read += chunk.length));
     chunks.push(chunk);
   }
-  return requireText(file, Buffer.concat(chunks));
+  return utf8Text(Buffer.concat(chunks), nameOf(file), UsageError);
 }
 
-function requireText(file: string, bytes: Buffer): string {
-  const text = utf8Text(bytes, nameOf(file), UsageError);
-  // A command that failed before the pipe, or a file that was not saved, must not empty a key.
+/** A command that failed before the pipe, or a file that was not saved, must not empty a key. @throws CommandError */
+export function requireContent(file: string, text: string): string {
   if (text.trim() === '') throw new UsageError(`${nameOf(file)} is empty; nothing was written`);
   return text;
 }

@@ -9,16 +9,18 @@ import { momentText } from '../../protocol/allChanges.js';
 import { isFiltering, revertNote } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
-import { NothingFoundError, Reverter, type RevertRequest } from '../../revert/reverter.js';
+import { Reverter, type RevertRequest } from '../../revert/reverter.js';
 import { RevisionSet } from '../../revert/revisionSet.js';
 import type { Selection } from '../../revert/selection.js';
-import { RevertError } from '../../revert/store.js';
+import { NothingFoundError, RevertError } from '../../revert/store.js';
 import { explained } from '../operate/backupCommand.js';
 import { foundText, readMoment } from '../operate/followCommand.js';
 import { FIND_MS, findMembers } from '../shared/clusterArgument.js';
 import {
   CommandError,
+  print,
   showsValues,
+  terminalText,
   UsageError,
   warn,
   writeCommand,
@@ -26,7 +28,7 @@ import {
 } from '../shared/command.js';
 import { withContents, fileName } from '../data/contentCommands.js';
 import type { FileContents } from '../shared/fileContents.js';
-import { otherSpaceHint } from '../shared/hints.js';
+import { hasHistory, otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { addAuthorFlags } from './authorFlags.js';
 import { RevertOutput } from './revertOutput.js';
@@ -37,6 +39,7 @@ interface Flags extends RevertFlags, Selection, ClientFlags {
   readonly to?: Moment | undefined;
   readonly fromBackup?: string;
   readonly allowOtherCluster?: boolean;
+  readonly allowEmpty?: boolean;
   readonly prefix?: boolean;
   readonly keys?: boolean;
   readonly values?: boolean;
@@ -83,6 +86,10 @@ export function revertCommands(program: Command): void {
         '--partial',
         'if the target revision is older than the history, restore the versions that are still available',
       ).conflicts('fromBackup'),
+    )
+    .option(
+      '--allow-empty',
+      'succeed if there is nothing to undo, as for a commit that did not touch the prefix',
     )
     .option('--dry-run', 'only show the plan')
     .option('--values', 'with --dry-run: show the present and the restored values, also outside a terminal')
@@ -179,13 +186,13 @@ function requestOf(name: string, flags: Flags): RevertRequest {
 function withReverter(
   config: string,
   request: RevertRequest,
-  { timeout, to, fromBackup, allowOtherCluster, note: given }: Flags,
+  { timeout, to, fromBackup, allowOtherCluster, allowEmpty, note: given }: Flags,
   action: (reverter: Reverter, contents: FileContents) => Promise<void>,
 ): Promise<void> {
   const { of } = request;
-  const target =
-    to ?? (fromBackup === undefined ? request.byNote && 'the start of a commit' : basename(fromBackup));
-  const note = given ?? (target === undefined ? 'undelete' : revertNote(target, request));
+  const target = to ?? (fromBackup === undefined ? undefined : basename(fromBackup));
+  const isUndelete = target === undefined && request.byNote === undefined;
+  const note = given ?? (isUndelete ? 'undelete' : revertNote(target, request));
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
     const ledger = new WriteLedger(contents.session.connection);
@@ -199,12 +206,26 @@ function withReverter(
       // A refusal before the first write leaves nothing to continue.
       if (!(error instanceof RevertError) || ledger.undoTarget(0) !== undefined) output.interrupted(canUndo);
       if (!(error instanceof RevertError)) throw error;
-      const hint =
-        error instanceof NothingFoundError
-          ? await otherSpaceHint(client, request, of === 'keys' ? 'omit --keys' : 'add --keys')
-          : '';
-      throw new CommandError(error.message + hint);
+      if (!(error instanceof NothingFoundError)) throw new CommandError(error.message);
+      const mayAccept = !(await lacksKeysFlag(client, request));
+      if (mayAccept && allowEmpty === true) {
+        print(`nothing to undo: ${terminalText(error.message)}`);
+        return;
+      }
+      const hint = await otherSpaceHint(client, request, of === 'keys' ? 'omit --keys' : 'add --keys');
+      const advice =
+        mayAccept && isFiltering(request) ? '; if there may be nothing to undo, add --allow-empty' : '';
+      throw new CommandError(error.message + hint + advice);
     }
     output.end(reverter.report, canUndo);
   });
+}
+
+/** Whether a revert of files has found nothing only because its names are keys. */
+async function lacksKeysFlag(client: MetadataClient, request: RevertRequest): Promise<boolean> {
+  return (
+    request.of === 'files' &&
+    (await hasHistory(client, { ...request, of: 'keys' })) &&
+    !(await hasHistory(client, request))
+  );
 }

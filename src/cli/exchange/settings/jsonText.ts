@@ -46,5 +46,5 @@ function scan(text: string, visitor: JSONVisitor): void {
   };
   const leave = (): void => void (depth -= 1);
   const nesting = { onObjectBegin: enter, onArrayBegin: enter, onObjectEnd: leave, onArrayEnd: leave };
-  visit(text, { ...visitor, ...nesting }, { allowTrailingComma: true });
+  visit(text, { ...visitor, ...nesting }, { allowTrailingComma: true, allowEmptyContent: true });
 }
