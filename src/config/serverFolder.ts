@@ -1,12 +1,15 @@
 // The folder that `surfstore setup` writes for the servers, and the flags that it stands for.
-import { existsSync, lstatSync, statSync } from 'node:fs';
-import { dirname, join, resolve } from 'node:path';
+import { existsSync, lstatSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
+import { pathWord } from './advice.js';
 import { ConfigError } from './clusterFile.js';
 import type { ServerOptions } from './options.js';
 
 /** The name of the servers' folder, beside the files that must stay with the administrator. */
 export const SERVERS_FOLDER = 'servers';
 export const CA_KEY_FILE = 'ca.key';
+
+const DATA_SUFFIX = '-data';
 
 /** The paths of a servers' folder. */
 interface ServerFolder {
@@ -25,7 +28,7 @@ export function pathsIn(folder: string): ServerFolder {
     tokens: join(folder, 'tokens'),
     tls: join(folder, 'tls'),
     environment: join(folder, 'environment'),
-    data: `${resolve(folder)}-data`,
+    data: resolve(folder) + DATA_SUFFIX,
   };
 }
 
@@ -51,10 +54,8 @@ export function withFolderDefaults(
   { tokens, tls }: ServerFolder,
   dataDir: string,
 ): Partial<ServerOptions> {
-  const folder = resolve(dirname(tokens));
-  // The data could lie beside the link or beside its target, and the wrong guess would start an empty server.
-  if (flags.dataDir === undefined && flags.inMemory !== true && lstatSync(folder).isSymbolicLink())
-    throw new ConfigError(`${folder} is a symbolic link: give the folder itself, or add --data-dir`);
+  if (flags.dataDir === undefined && flags.inMemory !== true)
+    requireOwnData(resolve(dirname(tokens)), dataDir);
   return {
     tokens,
     tls,
@@ -63,4 +64,45 @@ export function withFolderDefaults(
     ...(flags.inMemory !== true && { dataDir }),
     ...flags,
   };
+}
+
+/**
+ * The data is found by the folder's name, so a folder under another name would start empty servers.
+ *
+ * @param dataDir the directory of one server, or the parent of all
+ * @throws ConfigError if the data may lie under another name
+ */
+function requireOwnData(folder: string, dataDir: string): void {
+  if (lstatSync(folder).isSymbolicLink())
+    throw new ConfigError(`${folder} is a symbolic link: give the folder itself, or add --data-dir`);
+  if (existsSync(dataDir)) return;
+  const server = relative(pathsIn(folder).data, dataDir);
+  const former = findFormerNames(folder)
+    .map((name) => pathsIn(name).data)
+    .find((data) => existsSync(join(data, server || 'server0')));
+  if (former === undefined) return;
+  const found = join(former, server);
+  const parent = server === '' ? '' : `mkdir -p -m 700 ${pathWord(dirname(dataDir))} && `;
+  throw new ConfigError(
+    `${dataDir} does not exist, but ${found} does, so the folder seems to have been renamed or copied; to start without data, create the first directory; ` +
+      `to keep the data, stop its servers, and run: ${parent}mv ${pathWord(found)} ${pathWord(dataDir)}`,
+  );
+}
+
+/** The folders beside this one that have left data, and that are gone or list the same servers. */
+function findFormerNames(folder: string): string[] {
+  const serversOf = (path: string): string | undefined =>
+    unlessUnreadable(() => readFileSync(pathsIn(path).clusterFile, 'latin1'));
+  return (unlessUnreadable(() => readdirSync(dirname(folder))) ?? [])
+    .filter((name) => name.endsWith(DATA_SUFFIX) && name !== DATA_SUFFIX)
+    .map((name) => join(dirname(folder), name.slice(0, -DATA_SUFFIX.length)))
+    .filter((other) => !existsSync(other) || serversOf(other) === serversOf(folder));
+}
+
+function unlessUnreadable<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
 }

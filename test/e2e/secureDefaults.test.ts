@@ -211,6 +211,35 @@ describe('surfstore setup', function () {
     expect(readdirSync(other)).to.deep.equal([]);
   });
 
+  for (const { command, change } of [
+    { command: ['server', 'FOLDER', '0'], change: 'mv' },
+    { command: ['cluster', 'FOLDER'], change: 'mv' },
+    { command: ['server', 'FOLDER', '0'], change: 'cp -Rp' },
+  ])
+    it(`starts no empty ${command[0]} after ${change} of the folder, and says how to keep the data`, async () => {
+      const { directory, folder, env } = await setUp(1);
+      const start = (path: string): Program =>
+        surfstore(command.map((word) => (word === 'FOLDER' ? path : word)));
+      const first = start(folder);
+      expect(await run(['kv', 'set', 'kept', 'yes', '--timeout', '60s'], env), first.stderr).to.match(/^0 /);
+      first.signal('SIGTERM');
+      await first.closed;
+      const shell = (script: string) => new Program(['sh', '-c', script], { cwd: directory }).output();
+      await shell(`${change} servers prod`);
+      const refused = start(join(directory, 'prod'));
+      expect(await Promise.race([refused.closed, refused.firstLine().catch(() => refused.closed)])).to.equal(
+        2,
+      );
+      await shell(/run: (.*)/.exec(refused.stderr)?.[1] ?? expect.fail(refused.stderr));
+      start(join(directory, 'prod'));
+      const moved = {
+        ...env,
+        SURFSTORE_CLUSTER: join(directory, 'prod/cluster.txt'),
+        SURFSTORE_CA: join(directory, 'prod/tls/ca.crt'),
+      };
+      expect(await run(['kv', 'get', 'kept', '--timeout', '60s'], moved)).to.equal('0 "yes"\n');
+    });
+
   it('gives a durable cluster without crash hooks, whose tokens can be added, removed and expire', async () => {
     const { directory, folder, env } = await setUp(1);
     const cluster = surfstore(['cluster', folder]);
