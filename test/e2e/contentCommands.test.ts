@@ -91,6 +91,15 @@ describe('put, cat and rm, with the address of one server as the default cluster
     expect(stdout).to.match(/\n600\n$/);
   });
 
+  it('refuse a private file whose permissions cannot be recorded, with a command that stores it without them', async () => {
+    const { stderr } = await run(
+      `surfstore update lost/.surfattributes 1 ${'a'.repeat(64)}; umask 077; echo 1 >'my key'; surfstore put 'my key' lost/key`,
+    );
+    await run('surfstore rm lost/.surfattributes');
+    const advice = /run: (.*)/.exec(stderr)?.[1] ?? expect.fail(stderr);
+    expect((await runScript(`${advice}; surfstore cat lost/key`, options())).stdout).to.match(/\n1\n$/);
+  });
+
   it('refuse a folder as the new name of a file, as does mv', async () => {
     await run('echo 1 >dump; surfstore put dump');
     for (const command of ['put dump dumps/', 'put dump .', 'mv dump dumps/', 'mv dump dumps/..']) {

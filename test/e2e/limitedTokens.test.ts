@@ -19,6 +19,7 @@ describe('commands with a token that is limited to a prefix', function () {
   const laptop = newToken();
   const desktop = newToken();
   const reader = newToken();
+  const reporter = newToken();
   let tokens: string;
   let cluster: Cluster;
   const as = (token: string) => ({
@@ -28,7 +29,7 @@ describe('commands with a token that is limited to a prefix', function () {
   before(async () => {
     tokens = temporaryFile(
       'tokens',
-      `peer ${peer}\nwrite:files=app-a/,write:keys=app-a/ ${laptop} laptop\nwrite:files=app-a/ ${desktop} desktop\nread:files=app-b/ ${reader}\n`,
+      `peer ${peer}\nwrite:files=app-a/,write:keys=app-a/ ${laptop} laptop\nwrite:files=app-a/ ${desktop} desktop\nread:files=app-b/ ${reader}\nwrite:files=report.txt ${reporter}\n`,
     );
     cluster = await Cluster.start(1, { flags: ['--tokens', tokens], inProcess: true });
     await cluster.leader(LONG_TIMEOUT_MS);
@@ -45,6 +46,19 @@ describe('commands with a token that is limited to a prefix', function () {
       cwd: temporaryFolder(),
     });
     expect(stdout, stderr).to.match(/secret\n$/);
+  });
+
+  it('put a private file although they do not cover the attributes of its folder', async () => {
+    const options = { ...as(reporter), cwd: temporaryFolder() };
+    const stored = await runScriptInProcess(
+      'umask 077; echo done >report.txt; surfstore put report.txt && surfstore cat report.txt',
+      options,
+    );
+    expect(stored.stdout, stored.stderr).to.match(/\ndone\n$/);
+    expect(stored.stderr).to.include('without its private permissions');
+    const refused = await runScriptInProcess('surfstore put report.txt other.txt', options);
+    expect(refused.status).to.equal(1);
+    expect(refused.stderr).to.include('other.txt').and.not.include('.surfattributes');
   });
 
   it('delete nothing from a folder that was synced before its token was limited', async () => {

@@ -20,6 +20,7 @@ import {
   withClientOf,
   type ClientFlags,
   UsageError,
+  warn,
 } from '../shared/command.js';
 import { keepPrivate } from './privateFile.js';
 import { carried } from './clientCommands.js';
@@ -35,6 +36,8 @@ interface Flags extends ClientFlags {
 
 /** What `put` reads. */
 interface Source {
+  /** That of a regular file. */
+  readonly path?: string;
   readonly chunks: AsyncIterable<Buffer>;
   /** 0 if unknown, as for a pipe. */
   readonly size: number;
@@ -112,7 +115,8 @@ async function sourceAt(path: string): Promise<Source> {
   });
   const status = await file.stat();
   const { size, mode } = status;
-  if (status.isFile()) return { chunks: file.createReadStream(), size, mode: mode & 0o777, mayBeEmpty: true };
+  if (status.isFile())
+    return { chunks: file.createReadStream(), size, path, mode: mode & 0o777, mayBeEmpty: true };
   if (!status.isDirectory()) return { chunks: file.createReadStream(), size, mayBeEmpty: path === devNull };
   await file.close();
   throw new UsageError(`${path} is a directory: use sync to store a whole folder`);
@@ -124,7 +128,7 @@ async function put(contents: FileContents, name: string, source: Source): Promis
     throw new UsageError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`);
   const tooLong = (bytesMax: number): string =>
     `at most ${bytesMax} bytes can be read from a pipe: store a file`;
-  if (mode !== undefined) await keepPrivate(contents, name, mode);
+  const warning = mode === undefined ? undefined : await keepPrivate(contents, name, mode, source.path);
   let bytes = 0;
   const version = await withProgress('storing', 'bytes', (progress) => {
     async function* blocks(): AsyncIterable<Buffer> {
@@ -141,6 +145,7 @@ async function put(contents: FileContents, name: string, source: Source): Promis
     return contents.write(name, blocks());
   });
   print(`stored ${terminalText(name)}: version ${version}, ${counted(bytes, 'byte')}`);
+  if (warning !== undefined) warn(warning);
 }
 
 async function* readInput(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
