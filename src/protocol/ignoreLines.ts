@@ -8,13 +8,22 @@ const DOUBTS: readonly { readonly form: RegExp; readonly advice: string }[] = [
   { form: /^!?\s/, advice: 'begins with a space: remove it' },
   { form: /(?! )[\p{Cc}\p{Cf}\p{Z}]/u, advice: 'has an invisible character: remove it, or write * for it' },
   { form: /^!?["'“‘].*["'”’]\/? *$/, advice: 'is in quotes: remove them' },
-  { form: /\\(?![ #![\]])/, advice: 'has a backslash: separate folders with /, and write [*] for a *' },
+  {
+    form: /\\(?![ #![\]])/,
+    advice: 'has a backslash: separate folders with /, write a dot without it, and [*] for a *',
+  },
   { form: /\{[^{}]*,[^{}]*\}/, advice: 'has a list in braces: write a line for each item' },
   {
     form: /^!?(?:\.\.?|[a-z]:|~|\$\{?HOME\}?|%\w+%|\/)\//i,
     advice: 'does not begin with a name: write the path from the folder of this file, such as /keys/id',
   },
 ];
+
+/**
+ * The backslash of `\.env` or `*\.pem`. Read as a separator of Windows, it would match no more than it does as an escape.
+ * A `$` at the end suggests a regular expression, which would match nothing.
+ */
+const HARMLESS_ESCAPE = /(?<=(?:^!?|\/)\**)\\(?=\.\w[^$]*$)/g;
 
 export function linesOf(text: string): string[] {
   return text.normalize().split(/\r?\n|\r/);
@@ -26,7 +35,8 @@ export function isRule(line: string): boolean {
 
 /** What is wrong with a line, and how to correct it; undefined if nothing is. */
 export function doubtAboutLine(line: string): string | undefined {
-  return isRule(line) ? DOUBTS.find(({ form }) => form.test(line))?.advice : undefined;
+  const plain = line.replaceAll(HARMLESS_ESCAPE, '');
+  return isRule(line) ? DOUBTS.find(({ form }) => form.test(plain))?.advice : undefined;
 }
 
 /** A rule, and the mark by which a match reports it. */
@@ -66,7 +76,12 @@ function patternOf(file: string, rule: string): string {
   const pattern = rule.slice(sign.length);
   if (/^\/? *$/.test(pattern)) return '';
   const isAnchored = pattern.trimEnd().slice(0, -1).includes('/');
-  return `${sign}/${folder.replaceAll(/[\\*?[\]]/g, '\\$&')}${isAnchored ? pattern.replace(/^\//, '') : `**/${pattern}`}`;
+  return `${sign}/${escapePath(folder)}${isAnchored ? pattern.replace(/^\//, '') : `**/${pattern}`}`;
+}
+
+/** A pattern that matches only this path. */
+export function escapePath(path: string): string {
+  return path.replaceAll(/[\\*?[\]]/g, '\\$&');
 }
 
 /** Sorts the ignore files of outer folders first. */

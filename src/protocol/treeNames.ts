@@ -114,3 +114,10 @@ export const DELETIONS_FREE = 10;
 export function folderOf(name: string): string {
   return name.slice(0, name.lastIndexOf('/') + 1);
 }
+
+/** The folders above a folder, outermost first: `''` and `a/` for `a/b/`. */
+export function foldersAbove(folder: string): string[] {
+  if (folder === '') return [];
+  const parent = folderOf(folder.slice(0, -1));
+  return [...foldersAbove(parent), parent];
+}

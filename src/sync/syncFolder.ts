@@ -1,5 +1,8 @@
-import { problemOfName, OWN_FOLDER } from '../protocol/treeNames.js';
+import { isDeepStrictEqual } from 'node:util';
+import { shown } from '../config/savedText.js';
+import { IGNORE_FILE, isAttributesEntry, problemOfName, OWN_FOLDER } from '../protocol/treeNames.js';
 import { pushAll } from '../util/arrays.js';
+import { counted } from '../util/format.js';
 import { AttributeSync } from './attributes/attributeSync.js';
 import type { SyncedView } from './attributes/attributeView.js';
 import { fetchMissing } from './plan/missingFiles.js';
@@ -13,7 +16,7 @@ import {
 import { baseOfCopy, isCopy } from './plan/copiedFolder.js';
 import { reasonOf, systemCodeOf, unlessRefused } from './folder/fileSystem.js';
 import { FolderError } from './folder/folder.js';
-import { refuseDotfiles, refuseSubfolders } from './plan/profile.js';
+import { permitsDotfiles, requireProfile } from './plan/profile.js';
 import { applyPurges, recordPurges } from './plan/purgedNames.js';
 import { HeldBack } from './plan/heldBack.js';
 import { findHeldRenames } from './plan/heldRenames.js';
@@ -248,7 +251,8 @@ class Sync {
       marker === undefined && prefix === undefined ? await this.firstLook(state) : await this.look(state);
     const { header } = state;
     const isOlder = marker !== undefined && header.edition === undefined;
-    if (isOlder && this.uncoverExceptions(state, view.scan)) view = await this.look(state);
+    const isUncovered = this.uncoverFormerlyIgnored(state, view.scan, isOlder);
+    if (isUncovered) view = await this.look(state);
     this.kept?.remote.changes.clear();
     this.index.know(view.map.files.keys());
     const isNewPrefix = prefix !== undefined && state.base.size === 0 && view.map.files.size === 0;
@@ -268,11 +272,8 @@ class Sync {
         header.cluster === undefined ? undefined : { last: header.cluster, now: cluster ?? 'unknown' },
     });
     if (this.isHeld(failedChecks)) return failedChecks.filter(({ kind }) => !allowed.has(kind));
-    // An older base with a prefix does not show whether the folder was last synced as a tree.
-    const isNewProfile = marker === undefined || problem !== undefined || (isOlder && prefix !== undefined);
-    if (this.options.isProfileImplied === true && isNewProfile)
-      refuseDotfiles(plan(trees, this.options), this.rules.current.problem);
     if (failedChecks.length > 0) state.forgetBase(usableBase(trees, failedChecks));
+    this.noteOuterRules(state);
     if (isCopied) this.distrustCopy(state, view.scan);
     const { unmounted } = view.scan;
     if (unmounted.length > 0 && allowed.has('other-folder')) {
@@ -289,9 +290,13 @@ class Sync {
       [...trees.remote].flatMap(([name, { content }]) => (isMissing(name, content) ? [name] : [])),
     );
     const named = cluster ?? (await store.clusterId(true));
-    if (isOlder) await state.uncovered.save();
-    const edition = isOlder && !this.trustsRules ? undefined : 2;
-    state.setHeader({ cluster: named, servers, prefix, profile, edition });
+    if (isUncovered) await state.uncovered.save();
+    state.setHeader({
+      ...{ cluster: named, servers, prefix, profile },
+      permitsDotfiles: permitsDotfiles(state, this.options) || undefined,
+      ...(this.trustsRules && { outerRules: this.options.outerRules }),
+      edition: isOlder && !this.trustsRules ? undefined : 2,
+    });
     await state.settleIn().catch(async (error: unknown) => {
       if (!['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error))) throw error;
       // Partial downloads, or the cache, may be what fills the disk.
@@ -306,12 +311,42 @@ class Sync {
     return { ...session, view: undefined };
   }
 
-  /** An earlier version has ignored what only a subfolder's `!rule` admits. @returns whether there are such paths */
-  private uncoverExceptions({ uncovered }: SyncState, scan: Scan): boolean {
-    const paths = [...[...scan.folders.keys()].map((name) => `${name}/`), ...scan.files.keys()];
-    const exceptions = paths.filter((path) => this.options.isIgnoredAtTop?.(path) === true);
-    for (const path of exceptions) if (uncovered.find(path) === undefined) uncovered.add(path);
-    return exceptions.length > 0;
+  /**
+   * Holds back what the last sync has ignored for a reason that is gone, although the user has changed no rule here.
+   *
+   * @param isOlder that sync obeyed only the ignore file of the top folder
+   * @returns whether there are such paths
+   */
+  private uncoverFormerlyIgnored({ uncovered, header }: SyncState, scan: Scan, isOlder: boolean): boolean {
+    const { isIgnoredAtTop, isIgnoredUnder, outerRules } = this.options;
+    const hasChanged = header.outerRules !== undefined && !isDeepStrictEqual(header.outerRules, outerRules);
+    const wasIgnored = hasChanged
+      ? isIgnoredUnder?.(header.outerRules)
+      : isOlder
+        ? isIgnoredAtTop
+        : undefined;
+    if (wasIgnored === undefined) return false;
+    const paths = [...[...scan.folders.keys()].map((name) => `${name}/`), ...scan.files.keys()].filter(
+      wasIgnored,
+    );
+    for (const path of paths) if (uncovered.find(path) === undefined) uncovered.add(path);
+    return paths.length > 0;
+  }
+
+  /** The folder cannot see the rules above its prefix, so it is told when they end the syncing of its files. */
+  private noteOuterRules({ base, header }: SyncState): void {
+    const { isIgnored, isIgnoredUnder, outerRules, emit } = this.options;
+    if (outerRules === undefined || isDeepStrictEqual(header.outerRules, outerRules)) return;
+    const wasIgnored = isIgnoredUnder?.(header.outerRules ?? {});
+    const names = [...base].flatMap(([name, { content }]) =>
+      content !== null && !isAttributesEntry(name) && isIgnored(name) && wasIgnored?.(name) === false
+        ? name
+        : [],
+    );
+    const [first] = names;
+    if (first === undefined) return;
+    const text = `the rules of the store above the prefix now ignore ${counted(names.length, 'synced file')}, such as ${shown(first)}; to go on syncing one, add its name with ! in front to ${IGNORE_FILE} in this folder`;
+    emit({ kind: 'note', text });
   }
 
   /** A client of the course may have synced the folder: its index becomes the base. */
@@ -413,7 +448,7 @@ class Sync {
     if (isRespelled || hasNewRules) scan = await scanNow();
     // A folder that is released may contain names that release others.
     while (heldBack.learn(scan, map)) scan = await scanNow();
-    if (this.options.isProfileImplied === true && this.trustsRules) refuseSubfolders(scan);
+    if (this.trustsRules) await requireProfile({ scan, map }, state, this.options);
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
     const invalid = [...scan.files.keys()].filter(
       (name) => !base.has(name) && problemOfName(name, this.options.profile) !== undefined,
@@ -421,7 +456,7 @@ class Sync {
     const held = [...heldBack.pathsIn(scan, map), ...invalid, ...scan.nearMisses.map(({ name }) => name)];
     const heldRenames = await findHeldRenames(files, { scan, map }, state, held);
     state.setHeader({ heldRenames: heldRenames.size === 0 ? undefined : [...heldRenames] });
-    this.kept?.noteHeld(held);
+    this.kept?.noteHeld(this.options.isProfileImplied === true ? [...held, ...scan.occupied] : held);
     this.lastView = { scan, map, heldBack, heldRenames };
     return this.lastView;
   }

@@ -21,6 +21,8 @@ export interface SyncOptions extends IgnoreRules {
   readonly profile: Profile;
   /** The user has named no profile, so the sync stops where this one might be a surprise. */
   readonly isProfileImplied?: boolean;
+  /** The command that such a stop recommends. */
+  readonly commandWithTree?: string;
   readonly blockSize: number;
   /** The name of this machine, for conflict copies. */
   readonly host: string;

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
-import { mkdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import ignore from 'ignore';
 import { nestedMatcher } from '../../src/protocol/ignoreLines.js';
@@ -161,11 +161,46 @@ describe('the ignore file of a folder', () => {
       expect(['keys/secret.key', 'main'].map((name) => mayCover?.(name))).to.deep.equal([true, false]);
     });
 
+  for (const folder of ['', 'sub/'])
+    it(`reads an escaped dot at the start of a name as git does, in ${folder}.surfignore`, async () => {
+      await writeAll({ [`${folder}.surfignore`]: '\\.env\n*\\.pem\nkeys/\\.id\n!\\.public.pem\n' });
+      const { problem, isIgnored } = await ignoreRules(a.path);
+      expect(problem).to.equal(undefined);
+      const names = ['.env', 'x/.env', 'a.pem', 'keys/.id', 'xenv', 'apem', '.public.pem'];
+      expect(names.filter((name) => isIgnored(folder + name))).to.deep.equal(names.slice(0, 4));
+    });
+
+  for (const rule of ['config\\.env', '\\.config\\.env', '.*\\.pem', '\\.pem$', '^\\.env'])
+    it(`doubts ${rule}, which may be a path of Windows or a regular expression`, async () => {
+      expect((await rulesOf(rule)).problem).to.include('has a backslash');
+    });
+
   it('accepts the spellings that its messages advise', async () => {
     const { problem, isIgnored } = await rulesOf('  # note\n \t\nTrack \\#*\nstar[*]\n*.py[cod]  \n~$*\n');
     expect(problem).to.equal(undefined);
     const names = ['Track #1', 'star*', 'a.pyc', '~$a.doc', 'Track', 'stars'];
     expect(names.filter(isIgnored)).to.deep.equal(names.slice(0, 4));
+  });
+
+  it('stops a watch without a named profile before it uploads a new dotfile', async () => {
+    const kept = new IncrementalState();
+    const sync = () => a.sync({ profile: 'tree', isProfileImplied: true }, kept);
+    await sync();
+    await a.write('.env', 'secret');
+    kept.changedHere('.env');
+    expect(await sync().catch(String)).to.include('new dotfiles: ".env"');
+  });
+
+  it('stops a flat watch before it deletes a file that was moved into an empty subfolder', async () => {
+    const kept = new IncrementalState(1);
+    await writeAll({ moved: '1', other: '2' });
+    await a.sync();
+    await mkdir(join(a.path, 'sub'));
+    const sync = () => a.sync({ isProfileImplied: true }, kept);
+    await sync();
+    await rename(join(a.path, 'moved'), join(a.path, 'sub/moved'));
+    kept.changedHere('moved');
+    expect(await sync().catch(String)).to.include('has the subfolder "sub"');
   });
 
   it('stops uploads and deletions while a rule is doubtful, but fetches the corrected rules', async () => {

@@ -27,6 +27,7 @@ import { MapCache } from '../../sync/remote/mapCache.js';
 import { NodeFileSystem } from '../../sync/folder/nodeFileSystem.js';
 import { problemOfPrefix } from '../../sync/remote/prefix.js';
 import { otherSpellingInFeed, otherSpellingInMap } from '../../sync/remote/prefixSpelling.js';
+import { fetchOuterFiles } from '../../sync/remote/storedRules.js';
 import { TRANSFERS_AT_ONCE } from '../../sync/round.js';
 import { StampSweep } from '../../sync/watch/stampSweep.js';
 import { SyncState } from '../../sync/folder/state.js';
@@ -34,6 +35,7 @@ import { syncFolder } from '../../sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../sync/syncOptions.js';
 import { RELEASE, type Release } from '../../sync/folder/uncoveredPaths.js';
 import { SyncSchedule, WATCH_TIMES, watchStore } from '../../sync/watch/watch.js';
+import { retyped } from '../shared/advice.js';
 import { CLUSTER_HELP, notACluster, readCluster } from '../shared/clusterArgument.js';
 import { EXIT, CommandError, NOTE_HELP, parseNote, UsageError } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
@@ -120,7 +122,7 @@ export function syncCommand(program: Command): void {
     )
     .option('--limit <rate>', 'limit the transfer rate, such as 2MB/s', parseRate)
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
-    .option('--tree', 'sync subfolders, dotfiles, permissions and times')
+    .option('--tree', 'sync subfolders, permissions and times, and permit new dotfiles')
     .addOption(new Option('--flat', 'skip all of those, as the clients of the course do').conflicts('tree'))
     .option('--prefix <subfolder>', 'sync only this subfolder of the store, such as photos/', parsePrefix)
     .option('--note <text>', `${NOTE_HELP} (default: the name of this host)`, parseNote)
@@ -308,7 +310,12 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       : new ClusterStore({ connection, signal: stopper.signal, limiter, cache, onWaiting, newId });
   let isReusable = false;
   try {
-    const rules = await ignoreRules(folder, profile, job.rules);
+    const rules = await ignoreRules(
+      folder,
+      profile,
+      job.rules,
+      await fetchOuterFiles(flags.prefix ?? '', store),
+    );
     await watch?.watcher.follow(rules);
     if (watch?.watcher.isPolling === true) watch.incremental.changedHere();
     const options: SyncOptions = {
@@ -322,6 +329,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
           : otherSpellingInMap(prefix, store),
       profile,
       isProfileImplied: flags.tree !== true && flags.flat !== true,
+      commandWithTree: retyped({ '--tree': true }),
       blockSize,
       host: hostname(),
       allowed: new Set(flags.allow.filter((what) => !isRelease(what))),

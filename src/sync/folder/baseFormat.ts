@@ -2,6 +2,7 @@
 import type { Profile } from '../../protocol/treeNames.js';
 import type { KnownAttributes } from '../attributes/attributeMerge.js';
 import type { BaseFile, Content } from '../plan/plan.js';
+import type { OuterRules } from './ignoreRules.js';
 
 /** The stat of a file when its content was known: as long as it is the same, the content need not be read. */
 export interface Stamp {
@@ -44,6 +45,10 @@ export interface Header {
    * ignore file of the top folder.
    */
   readonly edition?: 2 | undefined;
+  /** The user has given `--tree` since the folder was last flat. */
+  readonly permitsDotfiles?: true | undefined;
+  /** The rules above the prefix at the last sync. */
+  readonly outerRules?: OuterRules | undefined;
   /** The subfolder of the store that the base describes; undefined for the whole store. */
   readonly prefix?: string | undefined;
   readonly cluster: string | undefined;

@@ -1,8 +1,26 @@
 import ignore from 'ignore';
-import { compareDepths, isRule, type MarkedRule, nestedMatcher } from '../../protocol/ignoreLines.js';
-import { IGNORE_FILE, OWN_FOLDER, type Profile } from '../../protocol/treeNames.js';
+import {
+  compareDepths,
+  escapePath,
+  isRule,
+  type MarkedRule,
+  nestedMatcher,
+} from '../../protocol/ignoreLines.js';
+import { foldersAbove, IGNORE_FILE, OWN_FOLDER, type Profile } from '../../protocol/treeNames.js';
 import { pushAll } from '../../util/arrays.js';
 import { RuleFiles, type RuleFile } from './ruleFiles.js';
+
+/** The rules that precede those of every folder. */
+const BUILT_IN: readonly MarkedRule[] = [{ rule: '.DS_Store' }];
+
+/** The ignore files of the store above the folder's prefix, by name; undefined for one that cannot be fetched. */
+export interface OuterFiles {
+  readonly prefix: string;
+  readonly files: ReadonlyMap<string, Buffer | undefined>;
+}
+
+/** The lines of those files, by name. */
+export type OuterRules = Readonly<Record<string, readonly string[]>>;
 
 /** The names that the user does not want synced; a folder's name ends with a slash. */
 export interface IgnoreRules {
@@ -21,6 +39,10 @@ export interface IgnoreRules {
   readonly doubtAbout?: ((name: string) => string | undefined) | undefined;
   /** Whether the rules of the top folder alone would ignore a name. */
   readonly isIgnoredAtTop?: (name: string) => boolean;
+  /** Undefined if there are none. */
+  readonly outerRules?: OuterRules | undefined;
+  /** Tests whether a name would be ignored under other outer rules. */
+  readonly isIgnoredUnder?: (outerRules: OuterRules) => (name: string) => boolean;
   /** The rules that this folder would have with these ignore files, by name; undefined for one that cannot be fetched. */
   readonly parse?: (files: ReadonlyMap<string, Buffer | undefined>) => Promise<IgnoreRules>;
   /** The rules that the folder has by now. */
@@ -28,7 +50,7 @@ export interface IgnoreRules {
 }
 
 /**
- * The rules of the ignore files in a folder, and in a tree in its subfolders, which apply as in git.
+ * The rules of the ignore files above a folder, in it, and in a tree in its subfolders, which apply as in git.
  *
  * @param last earlier rules, which are returned if their files have not changed; no new files are looked for then
  */
@@ -36,54 +58,98 @@ export async function ignoreRules(
   folder: string,
   profile: Profile = 'tree',
   last?: IgnoreRules,
+  outerFiles: OuterFiles = { prefix: '', files: new Map() },
 ): Promise<IgnoreRules> {
   const reader = new RuleFiles(folder);
+  const parseAll = (texts: OuterFiles['files']): Promise<RuleFile[]> =>
+    Promise.all([...texts].map(([name, bytes]) => reader.parse(name, bytes)));
+  const outer = await parseAll(outerFiles.files);
   if (last !== undefined) {
     const known = await Promise.all([...(last.ruleFiles ?? [])].map((name) => reader.read(name)));
-    if (JSON.stringify(known) === last.source) return last;
+    if (JSON.stringify([outer, known]) === last.source) return last;
   }
-  const ignorecase = await reader.ignoresCase();
+  const setting = { ignorecase: await reader.ignoresCase(), prefix: outerFiles.prefix, outer };
   const files: RuleFile[] = [];
-  let rules = rulesOf(files, ignorecase);
+  let rules = rulesOf(files, setting);
   // One depth at a time, because the rules of the outer folders decide which subfolders are read.
   for (let directories = ['']; directories.length > 0;) {
     const found = await reader.findIn(directories);
     pushAll(files, found.files);
-    if (found.files.length > 0) rules = rulesOf(files, ignorecase);
+    if (found.files.length > 0) rules = rulesOf(files, setting);
     const { isIgnored } = rules;
     directories = profile === 'tree' ? found.subfolders.filter((path) => !isIgnored(path)) : [];
   }
   const topFiles = files.filter(({ name }) => name === IGNORE_FILE);
   return {
     ...rules,
-    source: JSON.stringify(files),
+    source: JSON.stringify([outer, files]),
     ruleFiles: new Set(files.map(({ name }) => name)),
     linkTargets: files.flatMap(({ linkTarget }) => linkTarget ?? []),
-    isIgnoredAtTop: rulesOf(topFiles, ignorecase).isIgnored,
-    reread: () => ignoreRules(folder, profile),
+    isIgnoredAtTop: rulesOf(topFiles, setting).isIgnored,
+    outerRules:
+      outer.length === 0 ? undefined : Object.fromEntries(outer.map(({ name, lines }) => [name, lines])),
+    isIgnoredUnder: (other) => {
+      const otherFiles = Object.entries(other).map(([name, lines]) => ({ name, lines, suspects: [] }));
+      return rulesOf(files, { ...setting, outer: otherFiles }).isIgnored;
+    },
+    reread: () => ignoreRules(folder, profile, undefined, outerFiles),
     parse: async (incoming) => {
-      const theirs = await Promise.all([...incoming].map(([name, bytes]) => reader.parse(name, bytes)));
-      const all = [...files.filter(({ name }) => !incoming.has(name)), ...theirs];
+      const all = [...files.filter(({ name }) => !incoming.has(name)), ...(await parseAll(incoming))];
       return rulesOf(
         all.sort((a, b) => compareDepths(a.name, b.name)),
-        ignorecase,
+        setting,
       );
     },
   };
+}
+
+/** What a folder's own ignore files are read against. */
+interface Setting {
+  readonly ignorecase: boolean;
+  readonly prefix: string;
+  readonly outer: readonly RuleFile[];
+}
+
+/** An ignore file with its name in the store. Its `name` is the one for messages. */
+type PlacedFile = RuleFile & { readonly path: string };
+
+/** The outer files come first. They never ignore the prefix itself, because the user has asked for that folder. */
+function placeFiles(files: readonly RuleFile[], { prefix, outer }: Setting): PlacedFile[] {
+  const above = foldersAbove(prefix).flatMap((folder) => {
+    const path = folder + IGNORE_FILE;
+    const next = prefix.slice(folder.length, prefix.indexOf('/', folder.length));
+    const { lines = [], suspects = [], problem } = outer.find(({ name }) => name === path) ?? {};
+    return {
+      path,
+      name: `${path} in the store`,
+      lines: [...lines, `!/${escapePath(next.normalize())}/`],
+      suspects,
+      problem: problem && `in the store, above the prefix, ${problem}`,
+    };
+  });
+  return [...above, ...files.map((file) => ({ ...file, path: prefix + file.name }))];
 }
 
 /**
  * An upload cannot be taken back, so a name that a rule misses only by letter case, or because its brackets or its `#`
  * are syntax, is not synced either, and is reported.
  */
-function rulesOf(files: readonly RuleFile[], ignorecase: boolean): IgnoreRules {
-  const matcher = (isCaseIgnored: boolean, select: (file: RuleFile) => MarkedRule[]) =>
-    nestedMatcher(
-      ignore,
-      isCaseIgnored,
-      files.map((file) => [file.name, select(file)]),
-    );
-  const exact = matcher(ignorecase, ({ lines }) => lines.filter(isRule).map((rule) => ({ rule })));
+function rulesOf(ownFiles: readonly RuleFile[], setting: Setting): IgnoreRules {
+  const files = placeFiles(ownFiles, setting);
+  const matcher = (
+    isCaseIgnored: boolean,
+    select: (file: RuleFile) => MarkedRule[],
+    first: readonly MarkedRule[] = [],
+  ) => {
+    const selected = files.map((file) => [file.path, select(file)] as const);
+    const test = nestedMatcher(ignore, isCaseIgnored, [[IGNORE_FILE, first], ...selected]);
+    return (name: string) => test(setting.prefix + name);
+  };
+  const exact = matcher(
+    setting.ignorecase,
+    ({ lines }) => lines.filter(isRule).map((rule) => ({ rule })),
+    BUILT_IN,
+  );
   const suspected = matcher(true, ({ suspects }) => suspects.map((rule) => ({ rule })));
   const lenient = matcher(true, ({ name, lines }) =>
     lines.flatMap((line, index) => {

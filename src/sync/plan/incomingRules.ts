@@ -1,9 +1,9 @@
 import { folderOf, IGNORE_FILE, isIgnoreFile, type Profile } from '../../protocol/treeNames.js';
-import { keyOf } from '../../protocol/blocks.js';
 import type { IgnoreRules } from '../folder/ignoreRules.js';
 import { isSame, type BaseFile, type Content } from './plan.js';
 import type { Scan } from '../folder/scan.js';
 import type { RemoteMap, Store } from '../remote/store.js';
+import { fetchContent } from '../remote/storedRules.js';
 
 /**
  * The ignore rules of one sync. In a tree, the sync may download new rules: they apply before anything is uploaded,
@@ -38,7 +38,7 @@ export class IncomingRules {
       const known = [this.added.get(name), local, local && base.get(name)?.content];
       if (known.some((other) => isSame(other ?? null, content))) continue;
       this.added.set(name, content);
-      incoming.set(name, await this.fetch(content));
+      incoming.set(name, await fetchContent(this.options.store, content));
     }
     if (incoming.size > 0) this.add(await parse(incoming));
     return this.current !== before;
@@ -53,16 +53,5 @@ export class IncomingRules {
       doubtAbout: (name) => (isIgnored(name) ? theirs : ours).doubtAbout?.(name),
       problem: ours.problem ?? theirs.problem,
     };
-  }
-
-  /** Undefined when a block is missing. */
-  private async fetch(content: Content): Promise<Buffer | undefined> {
-    const blocks: Uint8Array[] = [];
-    for (const hash of content) {
-      const block = await this.options.store.getBlock(hash);
-      if (block === undefined || keyOf(block) !== hash) return undefined;
-      blocks.push(block);
-    }
-    return Buffer.concat(blocks);
   }
 }

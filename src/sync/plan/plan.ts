@@ -241,3 +241,8 @@ export function shortened(text: string, bytesMax: number): string {
   }
   return result;
 }
+
+/** The name from which {@link conflictName} has made this one; any other name stays as it is. */
+export function withoutConflictMark(path: string): string {
+  return path.replace(/ \(conflict, [^/()]*\)(?=[^/]*$)/, '');
+}

@@ -22,6 +22,7 @@ import {
 import { onAbort, withDeadline } from '../../client/cluster/operation.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type BlockTransport, CourseBlocks, type Limiter } from './blockTransport.js';
+import type { Content } from '../plan/plan.js';
 import type { MapCache } from './mapCache.js';
 import { isSame } from '../plan/plan.js';
 import { type FileUpdate, type RemoteMap, type Store, type UpdateResult, remoteMapOf } from './store.js';
@@ -112,6 +113,26 @@ export class ClusterStore implements Store {
     }
   }
 
+  /** The content of one file, whatever the prefix of the cache is. Null if there is none, or the token cannot read it. */
+  async contentIfPermitted(name: string): Promise<Content | null> {
+    const map = await this.listOne(name).catch(undefinedIf(hasCode('denied')));
+    return map?.files.get(name)?.content ?? null;
+  }
+
+  /** Other implementations have only the whole map, and a proxy may refuse the path of the records. */
+  private async listOne(name: string): Promise<RemoteMap> {
+    if (!(await this.supportsRequestIds())) return this.readWhole();
+    const records = await this.reportingWaits(() =>
+      this.metadata.getRecords({ files: [name] }, this.limits),
+    ).catch(undefinedIf(hasCode('refused')));
+    if (records === undefined) return this.readWhole();
+    return remoteMapOf(
+      records.files.flatMap((file) =>
+        'removed' in file ? [] : [[name, { version: file.version, hashList: file.hashlist }] as const],
+      ),
+    );
+  }
+
   private async list(): Promise<RemoteMap> {
     const map = (await this.supportsRequestIds()) ? await this.readFeed() : undefined;
     return map ?? this.readWhole();
@@ -132,7 +153,7 @@ export class ClusterStore implements Store {
           this.reportingWaits(() => this.metadata.getChanges({ ...query, cursor }, this.limits)),
         whole: () => this.readWhole().catch(undefinedIf(isTooLarge)),
       })
-      .catch(undefinedIf((error) => error instanceof ClientError && error.code === 'refused'));
+      .catch(undefinedIf(hasCode('refused')));
     this.hasFeed = map !== undefined;
     return map;
   }
@@ -186,7 +207,7 @@ export class ClusterStore implements Store {
     if (known !== undefined || !mayName) return known;
     // A client that may only read leaves the naming to the first client that may write.
     await this.reportingWaits(() => this.keys.append(CLUSTER_KEY, this.options.newId(), this.limits)).catch(
-      undefinedIf((error) => error instanceof ClientError && error.code === 'denied'),
+      undefinedIf(hasCode('denied')),
     );
     return read();
   }
@@ -334,6 +355,10 @@ function isTooLarge(error: unknown): error is ClientError {
 }
 
 /** A rejection handler that rethrows all other errors. */
+function hasCode(code: ClientError['code']): (error: unknown) => boolean {
+  return (error) => error instanceof ClientError && error.code === code;
+}
+
 function undefinedIf(isExpected: (error: unknown) => boolean): (error: unknown) => undefined {
   return (error) => {
     if (!isExpected(error)) throw error;

@@ -11,6 +11,7 @@ import { parentOf } from '../folder/fileSystem.js';
 import { HeldBack } from '../plan/heldBack.js';
 import { findDeleted } from '../plan/heldRenames.js';
 import { isSame, type SyncOperation, type Trees } from '../plan/plan.js';
+import { findNewDotfiles } from '../plan/profile.js';
 import { applyPurges } from '../plan/purgedNames.js';
 import { RemoteCopy } from '../remote/remoteCopy.js';
 import { changesRules } from '../plan/ruleChange.js';
@@ -105,7 +106,7 @@ export class IncrementalState {
     return state;
   }
 
-  /** Call with what a scan of the whole folder has held back. */
+  /** Call with the paths that a scan of the whole folder has held back or skipped, to which a file may be renamed. */
   noteHeld(uploads: readonly string[]): void {
     this.holdsUploads = uploads.length > 0;
   }
@@ -139,6 +140,7 @@ export class IncrementalState {
       scan.temporaries.length > 0 ||
       scan.held.length > 0 ||
       (options.isProfileImplied === true && scan.occupied.size > 0) ||
+      findNewDotfiles(view, state, options).length > 0 ||
       hasNewRules(view, base, options) ||
       (this.holdsUploads && findDeleted(view, base).length > 0) ||
       changesFolders(view, baseline.folders, options.profile) ||
