@@ -24,6 +24,9 @@ from ._lease import BRIEF_SECONDS, Renewed
 from ._records import POLL_SECONDS, list_records, transact
 from ._runtime import warn
 
+#: Enough for the waiters that one client has at the server, and their holder.
+FIRST_PAGE_KEYS = 40
+
 
 class Lock(Renewed):
     """A held lock. Pass it as ``lock=`` to each write that it protects; ``with`` releases it."""
@@ -75,6 +78,8 @@ class Lock(Renewed):
         # An empty value marks etcd's own contenders.
         queue_step = {**name_step, "key": f"{prefix}{int(self._id):x}", "value": value or None}
         queue, listed = await self._list(prefix)
+        # A name that has other keys below it is refused before anything is written.
+        _contenders_before(listed + 1, prefix, queue)
         # A single attempt that had to give NAME back could leave two contenders both without the lock.
         is_queued = queue or self._wait.seconds_left <= 0
         taken = None if is_queued else await self._try([queue_step, name_step])
@@ -82,7 +87,7 @@ class Lock(Renewed):
         self.fence = [{"key": queue_step["key"], "ifRevision": queued}]
         # Only a write between the listing and the transaction can have changed the queue.
         if queued != listed + 1:
-            queue, _ = await self._list(prefix)
+            queue, _ = await self._list(prefix, queued)
         while True:
             if ahead := _contenders_before(queued, prefix, queue):
                 if taken:
@@ -96,14 +101,22 @@ class Lock(Renewed):
             else:
                 on_queued()
                 await self._wait_for_change(self.name, None)
-            queue, _ = await self._list(prefix)
+            queue, _ = await self._list(prefix, queued)
 
     def _hold(self, revision: int, on_lost: Callable[[], object] | None) -> None:
         self.fence = [{"key": self.name, "ifRevision": revision}, *self.fence]
         self.revision, self._renewal.fence, self._on_lost = revision, self.fence, on_lost
 
-    def _list(self, prefix: str) -> Call[tuple[list[Json], int]]:
-        return list_records(self._connection, {"of": "keys", "prefix": prefix}, self._wait.timeout)
+    def _list(self, prefix: str, before: float = math.inf) -> Call[tuple[list[Json], int]]:
+        """A listing has the values, so it ends at the first older key that cannot belong to a lock."""
+
+        def check(keys: list[Json]) -> None:
+            for key in keys:
+                if "removed" not in key and "lease" not in key and key["created"] < before:
+                    raise _blocked_by(prefix, key)
+
+        query = {"of": "keys", "prefix": prefix, "limit": FIRST_PAGE_KEYS}
+        return list_records(self._connection, query, self._wait.timeout, check)
 
     async def _try(self, steps: list[Json]) -> int | None:
         """Returns None after a conflict, and raises LockLostError if the place in the queue is lost."""
@@ -137,18 +150,25 @@ class Lock(Renewed):
             query.update(cursor=page["cursor"], wait_ms=math.ceil(seconds * 1000))
 
 
+def _blocked_by(prefix: str, key: Json) -> RefusedError:
+    """etcd's clients would wait for this key. Each contender gets the same advice."""
+    reason = "belongs to no lock" if "lease" in key else "has no lease"
+    return RefusedError(
+        f"the lock would wait for the key {key['name']!r}, which {reason}; in every program that takes "
+        f"this lock, use a name that has no other keys below it, such as {prefix[:-1] + '.lock'!r}"
+    )
+
+
 def _contenders_before(revision: int, prefix: str, keys: list[Json]) -> list[Json]:
-    """The keys of the queue that were created before a revision, oldest first."""
+    """The keys of the queue that were created before a revision, oldest first. Refuses any other key."""
     ahead, names = [], {key["name"] for key in keys}
     for key in (each for each in keys if each["created"] < revision):
         name, own = key["name"], f"/{int(key.get('lease', 0)):x}"
         # Waiting for a lock with a longer name would block a program that holds that lock and takes this one.
         if "lease" in key and name != prefix + own[1:] and (name.endswith(own) or name + own in names):
             continue
-        if "lease" not in key or not re.fullmatch("[0-9a-fA-F-]+", name[len(prefix) :]):
-            reason = "belongs to no lock" if "lease" in key else "has no lease"
-            advice = "choose a name that has no other keys below it"
-            raise RefusedError(f"the lock would wait for the key {name!r}, which {reason}; {advice}")
+        if not re.fullmatch("[0-9a-fA-F-]+", name[len(prefix) :]):
+            raise _blocked_by(prefix, key)
         ahead.append(key)
     return sorted(ahead, key=lambda key: (key["created"], key["name"]))
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Protocol
 
 from ._connection import Connection
 from ._entries import Json, encode_step
 from ._errors import ConflictError, LockLostError
 
+PAGE_RECORDS = 10_000
 POLL_SECONDS = 10
 
 
@@ -59,13 +60,23 @@ def conditional(step: Json, if_revision: int | None) -> Json:
     return step if if_revision is None else {**step, "ifRevision": if_revision}
 
 
-async def list_records(connection: Connection, query: Json, timeout: float | None) -> tuple[list[Json], int]:
-    """The records in no order, and the revision at which they all were current."""
+async def list_records(
+    connection: Connection,
+    query: Json,
+    timeout: float | None,
+    check: Callable[[list[Json]], None] | None = None,
+) -> tuple[list[Json], int]:
+    """The records in no order, and the revision at which they all were current.
+
+    ``check`` sees each page, and may raise. A limit in the query applies to the first page.
+    """
     records: dict[str, Json] = {}
-    query = {**query, "binary_names": True, "limit": 10_000}
+    query = {"limit": PAGE_RECORDS, **query, "binary_names": True}
     while True:
         page = await connection.call("/feed", query, timeout)
+        if check is not None:
+            check(page["records"])
         records.update((record["name"], record) for record in page["records"])
         if not page["more"]:
             return [record for record in records.values() if "removed" not in record], page["revision"]
-        query["cursor"] = page["cursor"]
+        query.update(cursor=page["cursor"], limit=PAGE_RECORDS)

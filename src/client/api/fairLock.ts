@@ -1,7 +1,7 @@
 // A fair lock queues by etcd's protocol: each contender writes the key NAME/LEASE, and the oldest key wins. The winner
 // then also takes the key NAME, whose revision is the fencing token. Both keys share one lease. A contender that finds
 // the queue empty writes both at once, and gives NAME back if another contender turns out to have queued first.
-import { type Listing, listRecords } from '../../protocol/pagedReads.js';
+import { type Listing, listRecords, type RecordReader } from '../../protocol/pagedReads.js';
 import type { KeyRecord, KeyStep, RecordOf } from '../../protocol/records.js';
 import { performance, setTimeout } from '../../util/realTime.js';
 import { disposable } from './cancellation.js';
@@ -17,6 +17,8 @@ import type { OperationOptions } from '../cluster/operation.js';
 const KEY_LOST = 'its key has expired, or was changed';
 /** A failed lock waits this long for the removal of its key, because the program may exit as soon as the call rejects. */
 const REMOVAL_WAIT_MS = 250;
+/** Enough for the waiters that one client has at the server, and their holder. */
+const FIRST_PAGE_KEYS = 40;
 
 /** The calls with which a lock reads and writes its keys. */
 export interface LockKeys extends Pick<RecordCalls, 'transact' | 'getChanges'> {
@@ -65,6 +67,20 @@ function warnIfPermanent({ name, ttl_ms: ttlMs, lease }: KeyRecord): void {
 /** The key of a contender in etcd's protocol. */
 function queueKeyOf(name: string, lease: string): string {
   return `${name}/${BigInt(lease).toString(16)}`;
+}
+
+function createdOf(key: KeyRecord): number {
+  return key.created ?? key.revision;
+}
+
+/** etcd's clients would wait for this key. Each contender gets the same advice, and any token for NAME covers it. */
+function blockedBy(name: string, key: KeyRecord): ClientError {
+  return new ClientError(
+    'refused',
+    `the lock ${JSON.stringify(name)} would wait for the key ${JSON.stringify(key.name)}, which ${key.lease === undefined ? 'has no lease' : 'belongs to no lock'}; ` +
+      `in every program that takes this lock, use a name that has no other keys below it, such as ${JSON.stringify(`${name}.lock`)}`,
+    'notDone',
+  );
 }
 
 function waitBriefly(removal: Promise<unknown>): Promise<unknown> {
@@ -142,6 +158,8 @@ class Contender {
     const nameStep = { key: name, ifRevision: 0, value, lease };
     // A single attempt that had to give NAME back could leave two contenders both without the lock.
     const seen = this.wait.leftMs > 0 ? await this.listQueue() : undefined;
+    // A name that has other keys below it is refused before anything is written.
+    if (seen !== undefined) this.contendersIn(seen);
     const both =
       seen?.records.size === 0 ? await keys.transact([queueStep, nameStep], this.limits) : undefined;
     const queued = both?.applied === true ? both : await keys.transact([queueStep], this.limits);
@@ -174,17 +192,30 @@ class Contender {
     }
   }
 
-  private listQueue(): Promise<Listing<RecordOf<'keys'>>> {
+  /**
+   * A listing has the values, so it begins with a small page, and ends at the first key that cannot belong to a lock.
+   * @param before keys that were created later do not count
+   */
+  private listQueue(before = Infinity): Promise<Listing<RecordOf<'keys'>>> {
     const { keys, name, limits } = this;
-    const query = { of: 'keys', prefix: `${name}/`, at: undefined } as const;
-    return listRecords({ getChanges: (page) => keys.getChanges(page, limits) }, query);
+    const getChanges: RecordReader['getChanges'] = async (query) => {
+      const limit = query.cursor === undefined ? FIRST_PAGE_KEYS : query.limit;
+      const page = await keys.getChanges({ ...query, limit }, limits);
+      for (const key of page.records as readonly RecordOf<'keys'>[])
+        if ('value' in key && key.lease === undefined && createdOf(key) < before) throw blockedBy(name, key);
+      return page;
+    };
+    return listRecords({ getChanges }, { of: 'keys', prefix: `${name}/`, at: undefined });
   }
 
   /** The keys of the queue that were created before a revision, oldest first. */
   private async keysBefore(revision: number): Promise<KeyRecord[]> {
+    return this.contendersIn(await this.listQueue(revision), revision);
+  }
+
+  /** @throws ClientError for a key that belongs to no lock */
+  private contendersIn({ records }: Listing<RecordOf<'keys'>>, revision = Infinity): KeyRecord[] {
     const { name } = this;
-    const { records } = await this.listQueue();
-    const createdOf = (key: KeyRecord): number => key.created ?? key.revision;
     // Waiting for a lock with a longer name would block a program that holds that lock and takes this one.
     const isOfOtherLock = ({ name: key, lease }: KeyRecord): boolean => {
       if (lease === undefined || key === queueKeyOf(name, lease)) return false;
@@ -193,15 +224,9 @@ class Contender {
     const ahead = [...records.values()]
       .filter((key) => 'value' in key)
       .filter((key) => createdOf(key) < revision && !isOfOtherLock(key));
-    const foreign = ahead.find(
-      (key) => key.lease === undefined || !/^[\da-f-]+$/i.test(key.name.slice(name.length + 1)),
-    );
-    if (foreign === undefined) return ahead.sort((a, b) => createdOf(a) - createdOf(b));
-    throw new ClientError(
-      'refused',
-      `the lock ${JSON.stringify(name)} would wait for the key ${JSON.stringify(foreign.name)}, which ${foreign.lease === undefined ? 'has no lease' : 'belongs to no lock'}; choose a name that has no other keys below it`,
-      'notDone',
-    );
+    const foreign = ahead.find((key) => !/^[\da-f-]+$/i.test(key.name.slice(name.length + 1)));
+    if (foreign !== undefined) throw blockedBy(name, foreign);
+    return ahead.sort((a, b) => createdOf(a) - createdOf(b));
   }
 
   private async untilFree(key: string, blocks: (record: KeyRecord) => boolean): Promise<void> {
