@@ -4,6 +4,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { domainToASCII } from 'node:url';
 import { certificatesIn } from '../wire/net/pem.js';
 import { certificateErrorText, tryHandshake, WRONG_NAME } from '../wire/net/tlsClient.js';
+import { pathWord } from './advice.js';
 import { ConfigError } from './clusterFile.js';
 import { WatchedFiles } from './watchedFiles.js';
 
@@ -135,9 +136,10 @@ export function keyOf(path: string, text: string): KeyObject {
   try {
     return createPrivateKey(text);
   } catch {
+    const plain = pathWord(`${path}.plain`);
     throw new ConfigError(
       text.includes('ENCRYPTED')
-        ? `${path} is protected by a passphrase; remove it with: openssl pkey -in FILE`
+        ? `${path} is protected by a passphrase; remove it with: openssl pkey -in ${pathWord(path)} -out ${plain} && mv ${plain} ${pathWord(path)}`
         : `${path} holds no private key in PEM, or a damaged one`,
     );
   }

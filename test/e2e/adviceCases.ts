@@ -1,0 +1,330 @@
+// The messages that recommend a command. In the scripts, `$NAMED` is the cluster file of the named cluster.
+
+export interface AdviceCase {
+  readonly title: string;
+  /** Words from the line of the source that has the command. */
+  readonly source?: string;
+  /** Runs first, and must succeed. */
+  readonly before?: string;
+  /** Prints the advice. */
+  readonly typed: string;
+  /** The exit code of `typed`. */
+  readonly status: number;
+  /** Its first group is the advice. */
+  readonly advice: RegExp;
+  /** The script that follows the advice. @default the advice as it is */
+  readonly paste?: (advice: string) => string;
+  /** Runs after the advice, and must succeed. */
+  readonly check: string;
+  /** What the advice and the check print together. */
+  readonly output: RegExp;
+}
+
+const AFTER_RUN = /run: (.*)/;
+/** Prints the present revision. */
+const revision = 'surfstore kv set "$NAMED" mark x --ttl 1h';
+/** Stores an update whose block is on no server. */
+const withoutBlock = (name: string): string => `surfstore update "$NAMED" ${name} 1 ${'0a'.repeat(32)}`;
+/** A copy of the cluster file with a second server, which never starts. */
+const largerFile = `sed 's/^M: 1/M: 2/' "$NAMED" >larger; echo "metadata1: localhost:$FREE_PORT" >>larger`;
+const freeCluster = `printf 'M: 1\\nmetadata0: localhost:%s\\n' $FREE_PORT >free`;
+const inBackground = (command: string): string =>
+  `(surfstore() { exec "\${main[@]}" "$@"; }; ${command}) >/dev/null 2>&1 & trap 'kill $!; wait' EXIT`;
+/** Runs a command that starts the servers of `freeCluster`, until they are healthy. */
+const serving = (command: string): string => `${inBackground(command)}; surfstore health free --wait 60s`;
+const conversion = (title: string, encoding: string): AdviceCase => ({
+  title,
+  source: 'iconv -f ${encoding}',
+  before: `echo CITY=Köln | iconv -f UTF-8 -t ${encoding} >.env`,
+  typed: `surfstore kv import "$NAMED" .env --format env --prefix ${encoding}/`,
+  status: 2,
+  advice: /(iconv [^,\n]*)/,
+  check: `surfstore kv import "$NAMED" .env.utf8 --format env --prefix ${encoding}/; surfstore kv get "$NAMED" ${encoding}/CITY`,
+  output: /"Köln"/,
+});
+
+export const ADVICE_CASES: readonly AdviceCase[] = [
+  {
+    title: 'put of an empty pipe',
+    source: 'to store an empty file now',
+    before: 'echo full | surfstore put "$NAMED" - report',
+    typed: `: | surfstore put "$NAMED" - report --note "it's quiet"`,
+    status: 2,
+    advice: AFTER_RUN,
+    check: 'surfstore log "$NAMED" report',
+    output: /version 2, 0 bytes.*it's quiet/s,
+  },
+  {
+    title: 'put of an empty pipe, with the flag',
+    typed: ': | surfstore put "$NAMED" - today.log',
+    status: 2,
+    advice: /add (--\S+);/,
+    paste: (flag) => `: | surfstore put "$NAMED" - today.log ${flag}`,
+    check: 'surfstore cat "$NAMED" today.log | wc -c',
+    output: /version 1, 0 bytes\n *0\n$/,
+  },
+  {
+    title: 'put of an empty pipe under a name that looks like a flag',
+    typed: ': | surfstore put --timeout 1m "$NAMED" -- - --odd',
+    status: 2,
+    advice: AFTER_RUN,
+    check: 'surfstore version "$NAMED" -- --odd',
+    output: /stored --odd.*\n1\n$/,
+  },
+  conversion('a file in Windows-1252', 'WINDOWS-1252'),
+  conversion('a file in UTF-16', 'UTF-16'),
+  {
+    title: 'a lock with a key below its name',
+    before: 'surfstore kv set "$NAMED" deploy/version 1',
+    typed: 'surfstore lock "$NAMED" deploy -- true',
+    status: 1,
+    advice: /such as (".*")/,
+    paste: (name) => `surfstore lock "$NAMED" ${name} -- echo locked`,
+    check: 'surfstore kv list "$NAMED" deploy',
+    output: /^locked\ndeploy\/version\n$/,
+  },
+  {
+    title: 'a key that looks like a server',
+    typed: 'SURFSTORE_CLUSTER=$NAMED surfstore kv put db:5432 a b --note listed',
+    status: 2,
+    advice: /put (--) before it, and all flags before the --/,
+    paste: (escape) =>
+      `export SURFSTORE_CLUSTER=$NAMED; surfstore kv put --note listed ${escape} db:5432 a b
+       surfstore lock ${escape} db:1 -- echo escaped; surfstore lock db:1 -- echo plain`,
+    check: 'surfstore kv get "$NAMED" db:5432',
+    output: /^escaped\nplain\n\["a","b"\]\n$/,
+  },
+  {
+    title: 'a server that looks like a key',
+    typed: 'surfstore kv put "LOCALHOST:$NAMED_PORT" pets cat dog',
+    status: 2,
+    advice: /begin the command with (.*)/,
+    paste: (variable) => `${variable} surfstore kv put "LOCALHOST:$NAMED_PORT" pets cat dog`,
+    check: 'surfstore kv get "$NAMED" pets',
+    output: /^\["cat","dog"\]\n$/,
+  },
+  {
+    title: 'a token whose prefix lacks a separator',
+    source: 'if the token is meant to reach',
+    before: '"${main[@]}" setup "my cluster" localhost:$FREE_PORT',
+    typed:
+      'surfstore token add "my cluster" shop write:keys=shop,read:keys=all:,read:files=doc --expires 2999-01-01',
+    status: 2,
+    advice: /as in: ([^;]*)/,
+    check: 'surfstore token list "my cluster" --json',
+    output: /"write:keys=shop\/,read:keys=all:,read:files=doc\/","expires":"2999/,
+  },
+  {
+    title: 'a read of a history that is off',
+    source: 'turn the history on for future changes',
+    before: 'surfstore history keep "$NAMED" --keys 0',
+    typed: 'surfstore kv log "$NAMED" off',
+    status: 1,
+    advice: /changes with: (.*)/,
+    check: 'surfstore kv set "$NAMED" off on; surfstore kv log "$NAMED" off --values',
+    output: /"on"/,
+  },
+  {
+    title: 'backup follow without a history',
+    source: 'a continuous backup needs a history',
+    before: 'surfstore history keep "$NAMED" --keys 0',
+    typed: 'surfstore backup follow "$NAMED" backups',
+    status: 1,
+    advice: AFTER_RUN,
+    check: 'surfstore history status "$NAMED" --json',
+    output: /"keys":\{[^}]*"bytes_max":[1-9]/,
+  },
+  {
+    title: 'a revert that is too large for the history',
+    source: 'more than twice the budget',
+    before: `surfstore kv set "$NAMED" large/k old; ${revision} >to
+             surfstore kv set "$NAMED" large/k ${'x'.repeat(10_000)}; surfstore history keep "$NAMED" --keys 2KiB`,
+    typed: 'surfstore revert "$NAMED" large/ --prefix --keys --to $(cat to)',
+    status: 1,
+    advice: AFTER_RUN,
+    check:
+      'surfstore revert "$NAMED" large/ --prefix --keys --to $(cat to); surfstore kv get "$NAMED" large/k',
+    output: /"old"\n$/,
+  },
+  {
+    title: 'a revert of a key that now expires',
+    source: '${problem}, run:',
+    before: `surfstore kv set "$NAMED" ttl/k old; ${revision} >to; surfstore kv set "$NAMED" ttl/k new --ttl 1h`,
+    typed: 'surfstore revert "$NAMED" ttl/ --prefix --keys --to $(cat to)',
+    status: 1,
+    advice: AFTER_RUN,
+    check: 'surfstore kv get "$NAMED" ttl/k',
+    output: /"old"\n$/,
+  },
+  {
+    title: 'a revert of many keys that now expire',
+    source: 'revert the whole prefix again',
+    before: `for k in {1..11}; do surfstore kv set "$NAMED" many/$k old; done; ${revision} >to
+             for k in {1..11}; do surfstore kv set "$NAMED" many/$k new --ttl 1h; done`,
+    typed: 'surfstore revert "$NAMED" many/ --prefix --keys --to $(cat to)',
+    status: 1,
+    advice: /since this revert: (.*)/,
+    check: 'surfstore kv get "$NAMED" many/11',
+    output: /"old"\n$/,
+  },
+  {
+    title: 'the undo of a revert',
+    source: '`; to undo, run: ${undoLine}`',
+    before: `surfstore kv set "$NAMED" undo old; ${revision} >to; surfstore kv set "$NAMED" undo new`,
+    typed: 'surfstore revert "$NAMED" undo --keys --to $(cat to)',
+    status: 0,
+    advice: AFTER_RUN,
+    check: 'surfstore kv get "$NAMED" undo',
+    output: /"new"\n$/,
+  },
+  {
+    title: 'the undo of an import',
+    before: 'surfstore kv set "$NAMED" import/k old; echo k: new >app.yaml',
+    typed: 'surfstore kv import "$NAMED" app.yaml --format yaml --prefix import/',
+    status: 0,
+    advice: AFTER_RUN,
+    check: 'surfstore kv get "$NAMED" import/k',
+    output: /"old"\n$/,
+  },
+  {
+    title: 'the undo that the log offers',
+    source: 'const command = revertLine',
+    before: 'surfstore kv set "$NAMED" log/k old; surfstore kv set "$NAMED" log/k new --note deploy',
+    typed: 'surfstore kv log "$NAMED" log/ --prefix',
+    status: 0,
+    advice: /to undo only .*?: (surfstore .*)/,
+    check: 'surfstore kv get "$NAMED" log/k',
+    output: /"old"\n$/,
+  },
+  {
+    title: 'the revert to a moment that the log offers',
+    source: 'to undo a line and',
+    before: `surfstore kv set "$NAMED" line/k old; ${revision} >to; surfstore kv set "$NAMED" line/k new`,
+    typed: 'surfstore kv log "$NAMED" line/ --prefix',
+    status: 0,
+    advice: /keep new names: (.*)/,
+    paste: (advice) => advice.replace('BEFORE', '$(cat to)'),
+    check: 'surfstore kv get "$NAMED" line/k',
+    output: /"old"\n$/,
+  },
+  {
+    title: 'a revert of a file that is ignored now',
+    source: 'so sync leaves its local copies alone',
+    before: `echo old >f; surfstore put "$NAMED" f ign/a.key; echo '*.key' >rules; surfstore put "$NAMED" rules ign/.surfignore
+             ${revision} >to; echo new >f; surfstore put "$NAMED" f ign/a.key`,
+    typed: 'surfstore revert "$NAMED" ign/ --prefix --to $(cat to)',
+    status: 0,
+    advice: /to delete it, run: (.*)/,
+    check: 'surfstore get "$NAMED" ign/a.key --json',
+    output: /"hashes":\["0"\]/,
+  },
+  {
+    title: 'blocks gc without a retention time',
+    source: 'Add --discard-versions, or first run',
+    before: `surfstore history keep "$NAMED" --files-for 0s; for text in old new; do echo $text >f; surfstore put "$NAMED" f gc; done`,
+    typed: 'surfstore blocks gc "$NAMED"',
+    status: 1,
+    advice: AFTER_RUN,
+    check: 'surfstore blocks gc "$NAMED"; surfstore log "$NAMED" gc --json',
+    output: /"version":1/,
+  },
+  {
+    title: 'cat of a file that lacks a block',
+    source: 'output is incomplete',
+    before: withoutBlock('lost'),
+    typed: 'surfstore cat "$NAMED" lost',
+    status: 1,
+    advice: /run (surfstore [^,]*)/,
+    paste: (advice) => `! ${advice}`,
+    check: 'surfstore rm "$NAMED" lost; surfstore history compact "$NAMED" --files --all',
+    output: /lost: 1 blocks of "lost"/,
+  },
+  {
+    title: 'blocks verify of an old version that lacks a block',
+    source: 'to discard the old versions of all files',
+    before: `${withoutBlock('replaced')}; echo new >f; surfstore put "$NAMED" f replaced`,
+    typed: 'surfstore blocks verify "$NAMED"',
+    status: 1,
+    advice: AFTER_RUN,
+    check: 'surfstore blocks verify "$NAMED"',
+    output: /0 are not/,
+  },
+  {
+    title: 'health with a server that is no member',
+    source: 'otherwise use the file that',
+    before: largerFile,
+    typed: 'surfstore health larger',
+    status: 2,
+    advice: /the file that (.*) prints/,
+    paste: (advice) => `${advice} >members`,
+    check: 'surfstore health members',
+    output: /^healthy/,
+  },
+  {
+    title: 'health with a server that is to join',
+    source: 'to grow the cluster',
+    before: largerFile,
+    typed: 'surfstore health larger',
+    status: 2,
+    advice: /run: ([^;]*)/,
+    paste: (advice) => `${inBackground('surfstore server larger 1 --join --data-dir new')}; ${advice}`,
+    check: 'surfstore member remove "$NAMED" 1',
+    output: /the voters are servers 0 and 1/,
+  },
+  {
+    title: 'member add of a server that does not start',
+    source: 'or cancel with',
+    // The leader needs a moment to notice that the server is silent.
+    before: `${largerFile}; until surfstore member add larger 1 --wait 500ms 2>&1 | grep -q 'or cancel'; do :; done`,
+    typed: 'surfstore member add larger 1 --wait 1ms',
+    status: 1,
+    advice: /cancel with: (.*)/,
+    check: 'surfstore member list "$NAMED" --file',
+    output: /server 1 was removed/,
+  },
+  {
+    title: 'member add of a member with another address',
+    source: 'choose another number, or run',
+    before: `${largerFile}; ! surfstore member add larger 1 --wait 1ms; sed '$s/localhost:.*/localhost:'$OTHER_FREE_PORT/ larger >moved`,
+    typed: 'surfstore member add moved 1',
+    status: 1,
+    advice: /or run (.*)/,
+    // The server never starts, so the wait for its vote fails.
+    paste: (advice) => `! ${advice} --wait 1ms`,
+    check: 'surfstore member list "$NAMED" | grep -c :$OTHER_FREE_PORT; surfstore member remove "$NAMED" 1',
+    output: /^1$/m,
+  },
+  {
+    title: 'a cluster that is not running',
+    source: 'start the servers with run-server.sh',
+    before: freeCluster,
+    typed: 'surfstore kv get free k --timeout 200ms',
+    status: 3,
+    advice: /or (surfstore cluster [^,]*)/,
+    paste: serving,
+    check: '',
+    output: /^healthy/,
+  },
+  {
+    title: 'a data directory that has been served with tokens',
+    source: 'to serve it without, first run',
+    before: `${freeCluster}; mkdir 'my data'; touch 'my data/needs-tokens'`,
+    typed: "surfstore server free 0 --data-dir 'my data'",
+    status: 2,
+    advice: AFTER_RUN,
+    check: serving("surfstore server free 0 --data-dir 'my data'"),
+    output: /^healthy/,
+  },
+  {
+    title: 'a key with a passphrase',
+    source: 'is protected by a passphrase',
+    before: `${freeCluster}; "\${main[@]}" certs free 'my tls'
+             openssl pkey -in 'my tls/tls.key' -aes128 -passout pass:secret -out key; mv key 'my tls/tls.key'`,
+    typed: "surfstore server free 0 --tls 'my tls' --in-memory",
+    status: 2,
+    advice: /remove it with: (.*)/,
+    paste: (advice) => `openssl() { command openssl "$@" -passin pass:secret; }; ${advice}`,
+    check: "head -n 1 'my tls/tls.key'",
+    output: /^-----BEGIN PRIVATE KEY/,
+  },
+];
