@@ -334,6 +334,7 @@ paths:
       tags: [revisions]
       operationId: deletePrefix
       summary: Atomically deletes the keys with a prefix
+      description: A prefix such as app is refused if it covers both app/ and a sibling such as app-admin/.
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Note'

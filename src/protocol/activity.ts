@@ -67,27 +67,3 @@ export function burstText(of: NameSpace, { kind, changes, folder, names }: Burst
     return `${times} of ${only === undefined ? `expiring keys${place}` : `the expiring key ${only}`}`;
   return only === undefined ? `${count} ${NOUNS[of]}s ${kind}${place}` : `${only} ${kind}`;
 }
-
-/** Notices that a prefix such as `app` covers both the folder `app/` and a sibling such as `app-old/`. */
-export class SiblingCheck {
-  private hasFolder = false;
-  private sibling: string | undefined;
-
-  constructor(private readonly prefix: string) {}
-
-  /** @param name begins with the prefix */
-  add(name: string): void {
-    const next = name[this.prefix.length];
-    if (next === '/') this.hasFolder = true;
-    else if (next !== undefined) this.sibling ??= name;
-  }
-
-  get warning(): string | undefined {
-    const { prefix, hasFolder, sibling } = this;
-    if (!hasFolder || sibling === undefined || prefix === '' || prefix.endsWith('/')) return undefined;
-    const given = JSON.stringify(prefix);
-    const other = JSON.stringify(sibling);
-    const folder = JSON.stringify(`${prefix}/`);
-    return `the prefix ${given} also covers ${other}; for the folder alone, write ${folder}`;
-  }
-}

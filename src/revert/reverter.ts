@@ -1,7 +1,7 @@
-import { SiblingCheck } from '../protocol/activity.js';
 import { isFiltering } from '../protocol/authors.js';
 import type { Moment } from '../protocol/history.js';
 import { type Listing, versionsOf } from '../protocol/pagedReads.js';
+import { siblingProblem } from '../protocol/prefixes.js';
 import { liveRecord, type NamedRecord, NOUNS } from '../protocol/records.js';
 import { DELETIONS_FREE, isIgnoreFile } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
@@ -269,11 +269,10 @@ export class Reverter {
     const remedy = plan.nowExpiring.length > 0 ? '; if it is not a lock, add --overwrite-expiring' : '';
     if (!isPrefix && obstacle !== undefined)
       throw new RevertError(`${JSON.stringify(name)} was not reverted: ${obstacle}${remedy}`);
-    const siblings = new SiblingCheck(name);
-    for (const each of namesIn(comparison)) siblings.add(each);
     // Revisions select exactly the changes that are meant, whichever names the prefix covers.
-    if (siblings.warning !== undefined && comparison.onlyRevisions === undefined)
-      throw new RevertError(`${siblings.warning}. Nothing was changed`);
+    const problem =
+      comparison.onlyRevisions === undefined ? siblingProblem(name, namesIn(comparison)) : undefined;
+    if (problem !== undefined) throw new RevertError(`${problem}. Nothing was changed`);
     if (of === 'keys') return plan;
     if (isPrefix || comparison.isSuggested === true) await respectIgnoreRules(this.store, comparison, plan);
     const files = [...past.records.values()]

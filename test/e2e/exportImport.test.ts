@@ -423,19 +423,18 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
   });
 
   const [a1 = '', b1 = ''] = ['t/a/1', 't/b/1'].map((key) => lines({ key, value: '1' }));
-  for (const { doubt, text, prefix = 't/' } of [
+  for (const { doubt, text } of [
     { doubt: 'has keys only under "t/a/"', text: a1 + END },
-    { doubt: 'has keys only under "t/"', text: a1 + b1 + END, prefix: 't' },
     { doubt: 'is not sorted at line 2', text: b1 + a1 + END },
     { doubt: 'keys are not followed by the last line', text: a1 + b1 },
     { doubt: 'not followed by the last line of kv export', text: a1 + END + b1 },
   ])
     it(`delete only with --assume-complete after the doubt: ${doubt}`, async () => {
       await setKeys('t-admin', 't/b/2');
-      const { status, stderr } = await imported(text, '--delete-missing', prefix);
+      const { status, stderr } = await imported(text, '--delete-missing', 't/');
       expect(stderr).to.include(doubt).and.include('--assume-complete');
       expect([status, await storedKeys()]).to.deep.equal([2, ['t-admin', 't/b/2']]);
-      expect(await imported(text, '--delete-missing', prefix, '--assume-complete')).to.include({ status: 0 });
+      expect(await imported(text, '--delete-missing', 't/', '--assume-complete')).to.include({ status: 0 });
       expect(await storedKeys())
         .to.include('t/a/1')
         .and.not.include('t/b/2');

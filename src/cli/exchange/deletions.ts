@@ -1,4 +1,5 @@
 // Keeps `--delete-missing` from deleting keys that a file lacks only because it does not cover them.
+import { siblingProblem } from '../../protocol/prefixes.js';
 import type { Plan } from '../../revert/plan.js';
 import { counted } from '../../util/format.js';
 import { UsageError } from '../shared/command.js';
@@ -8,7 +9,7 @@ import { findCommonPrefix } from './listings.js';
 /**
  * Spares the keys that the export has left out.
  *
- * @param isAssumedComplete overrides every doubt, but not the prefix of an unchanged export
+ * @param isAssumedComplete overrides every doubt, but neither the prefix of an unchanged export, nor a prefix that covers a sibling
  * @throws CommandError if the plan would delete a key that the file may not cover
  */
 export function limitDeletions(
@@ -23,6 +24,9 @@ export function limitDeletions(
   for (const [name, step] of steps)
     if (step.delete === true && coverage.isLeftOut(file.originalName(name))) steps.delete(name);
     else if (step.delete === true) deleted.push(name);
+  const problem =
+    deleted.length > 0 ? siblingProblem(prefix, [...deleted, ...file.records.keys()]) : undefined;
+  if (problem !== undefined) throw new UsageError(`${problem}; nothing was written`);
   const refuse = (names: readonly string[], reason: string, advice: string, isCertain = false): void => {
     if (names.length === 0 || (isAssumedComplete && !isCertain)) return;
     throw new UsageError(
@@ -40,11 +44,10 @@ export function limitDeletions(
   }
   if (coverage.doubt !== undefined)
     refuse(deleted, `may be incomplete, because ${coverage.doubt}`, 'repeat the export');
-  // The prefix `app` covers `app-admin/password` too. Some files do not record their prefix, so their keys must show it.
+  if (isExact || file.hasSettings) return;
+  // The other files do not record their prefix, so their keys must show it.
   const common = findCommonPrefix([...file.records.keys()].filter((name) => name.startsWith(prefix)));
-  const lacksSlash = prefix !== '' && common.startsWith(`${prefix}/`);
-  if (!lacksSlash && (isExact || file.hasSettings)) return;
-  const folder = isExact || file.hasSettings ? `${prefix}/` : common.slice(0, common.lastIndexOf('/') + 1);
+  const folder = common.slice(0, common.lastIndexOf('/') + 1);
   refuse(
     deleted.filter((name) => !name.startsWith(folder)),
     `has keys only under ${JSON.stringify(folder)}`,

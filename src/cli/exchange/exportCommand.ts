@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { listBackup } from '../../backup/backupPast.js';
 import type { Moment } from '../../client/index.js';
-import { shown } from '../../config/savedText.js';
+import { separatorProblem, siblingProblem } from '../../protocol/prefixes.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing } from '../../protocol/pagedReads.js';
 import { type KeyRecord, liveRecord } from '../../protocol/records.js';
@@ -12,12 +12,11 @@ import {
   type ClientFlags,
   printBytes,
   printJsonLines,
-  UsageError,
+  refuseIf,
   warn,
 } from '../shared/command.js';
 import { atOption } from '../shared/moment.js';
 import { beginExport, endExport } from './exportOutput.js';
-import { ENDS_IN_WORD } from './keyFileFlags.js';
 import { END_LINE, type ExportHeader, toExportLine } from './keyFormats.js';
 import { BACKUP_HELP, listCluster, openBackup, prefixScope, selectPermanent } from './listings.js';
 import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
@@ -48,13 +47,13 @@ export function exportCommand(kv: Command): void {
 
 async function exportKeys(config: string, prefix: string, flags: Flags, command: Command): Promise<void> {
   const { at, fromBackup, format } = flags;
-  if (format !== undefined && ENDS_IN_WORD.test(prefix))
-    throw new UsageError(`the prefix does not end with a separator; write ${shown(`${prefix}/`)}`);
+  if (format !== undefined) refuseIf(separatorProblem(prefix));
   const scope = prefixScope('keys', prefix);
   const exportRecords = async (records: Listing['records'], source: string): Promise<void> => {
     if (records.size === 0) refuseMistakenCluster(command, prefix);
     if (records.size === 0 && prefix !== '') warn(`no key begins with ${JSON.stringify(prefix)}`);
     const selected = selectPermanent(records, source);
+    refuseIf(siblingProblem(prefix, selected.keys()));
     const keys = [...selected.values()] as KeyRecord[];
     keys.sort((one, other) => (one.name < other.name ? -1 : 1));
     if (format !== undefined) {

@@ -1,10 +1,8 @@
 // The flags with which `kv import` and `diff --file` read a file of keys.
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { endsInWord } from '../../protocol/prefixes.js';
 import { UsageError } from '../shared/command.js';
 import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
-
-/** A prefix such as `app`, which lacks a separator such as the slash of `app/`. */
-export const ENDS_IN_WORD = /[\p{L}\p{N}]$/u;
 
 export interface KeyFileFlags {
   /** @default one of the exports that `keyFormats.ts` reads */
@@ -37,9 +35,9 @@ function parsePrefix(text: string): string {
 
 /** Without a final slash, two words would be joined, or two slashes would meet. @throws CommandError */
 export function requireSeparators({ prefix = '', stripPrefix = '' }: KeyFileFlags): void {
-  if (ENDS_IN_WORD.test(prefix) === ENDS_IN_WORD.test(stripPrefix)) return;
+  if (endsInWord(prefix) === endsInWord(stripPrefix)) return;
   throw new UsageError(
-    `${ENDS_IN_WORD.test(prefix) ? '--prefix' : '--strip-prefix'} does not end with a separator; add the slash. ` +
+    `${endsInWord(prefix) ? '--prefix' : '--strip-prefix'} does not end with a separator; add the slash. ` +
       'If the names begin with a slash, end both flags with one, as in --strip-prefix / --prefix /prod/',
   );
 }

@@ -13,7 +13,10 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { withFolderLock } from '../../certs/folderLock.js';
 import { findServerFolder } from '../../config/serverFolder.js';
 import { parseTokens, type TokenLine, watchedTokens } from '../../config/tokensFile.js';
+import { endsInWord, separatorProblem } from '../../protocol/prefixes.js';
+import { parseGrant } from '../../util/grants.js';
 import { utf8Text } from '../../util/utf8.js';
+import { retyped } from '../shared/advice.js';
 import { parseInterval } from '../shared/duration.js';
 import {
   addOutputFlags,
@@ -51,6 +54,7 @@ export function tokenCommand(program: Command): void {
       'refuse the token after an age such as 90d, or from a date such as 2030-01-31, in UTC',
       parseExpiry,
     )
+    .option('--allow-siblings', 'accept a prefix such as app, which also covers app-admin/')
     .action(add);
   addOutputFlags(
     token
@@ -70,8 +74,9 @@ async function add(
   folder: string,
   name: string,
   permissions: string,
-  { expires }: { expires?: string },
+  { expires, allowSiblings = false }: { expires?: string; allowSiblings?: boolean },
 ): Promise<void> {
+  if (!allowSiblings) requireSeparators(folder, name, permissions);
   const token = generateToken();
   const line = `${permissions}${expires === undefined ? '' : `,expires=${expires}`} ${token} ${name}`;
   await editTokens(folder, (texts, lines) => {
@@ -81,6 +86,21 @@ async function add(
   });
   if (expires !== undefined) warn(`the token expires at ${expires}`);
   print(token);
+}
+
+/** @throws UsageError with the command that has a slash after each prefix that lacks a separator */
+function requireSeparators(folder: string, name: string, permissions: string): void {
+  const prefixOf = (part: string): string => {
+    const grant = parseGrant(part);
+    return typeof grant === 'string' ? '' : grant.prefix;
+  };
+  const parts = permissions.split(',');
+  const problem = parts.map((part) => separatorProblem(prefixOf(part))).find(Boolean);
+  if (problem === undefined) return;
+  const corrected = parts.map((part) => (endsInWord(prefixOf(part)) ? `${part}/` : part)).join(',');
+  throw new UsageError(
+    `${problem}, as in: ${retyped({}, [folder, name, corrected])}; if the token is meant to reach all such names, add --allow-siblings`,
+  );
 }
 
 function remove(folder: string, name: string): Promise<void> {

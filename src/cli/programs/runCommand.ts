@@ -1,19 +1,19 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { MetadataClient } from '../../client/index.js';
-import { shown } from '../../config/savedText.js';
 import { onStopSignal } from '../../process/signals.js';
+import { separatorProblem } from '../../protocol/prefixes.js';
 import { expires } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { listedBriefly } from '../../util/format.js';
 import { ChildCommand, exitBy } from '../data/child/childCommand.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
-import { ENDS_IN_WORD } from '../exchange/keyFileFlags.js';
 import {
   clientCommand,
   type ClientFlags,
   CommandError,
   parseTimeToLive,
+  refuseIf,
   UsageError,
   warn,
 } from '../shared/command.js';
@@ -78,7 +78,8 @@ export function runProgramCommand(program: Command): void {
   command.action((config: string, prefixes: string[], flags: Flags) => {
     if (programWords().length === 0)
       throw new UsageError('give a prefix, and the command after --, as in: run app/ -- ./server');
-    prefixes.forEach(requireSeparator);
+    if (prefixes.includes('')) throw new UsageError('the prefix is empty; give one such as app/');
+    for (const prefix of prefixes) refuseIf(separatorProblem(prefix));
     const supervisor = new Supervisor(programWords(), flags);
     return withMetadataClient(config, flags, (client) => supervisor.run(client, prefixes));
   });
@@ -90,15 +91,6 @@ function parseEntry(text: string, earlier: readonly RegisteredKey[] = []): Regis
     throw new InvalidArgumentError('Write KEY=VALUE, such as services/shop/a=10.0.0.7:8080.');
   if (earlier.some((entry) => entry.key === key)) throw new InvalidArgumentError('Give each key only once.');
   return [...earlier, { key, value }];
-}
-
-/** The prefix `app` would also give the program the keys of `app-admin/`. */
-function requireSeparator(prefix: string): void {
-  if (prefix === '') throw new UsageError('the prefix is empty; give one such as app/');
-  if (ENDS_IN_WORD.test(prefix))
-    throw new UsageError(
-      `the prefix ${shown(prefix)} does not end with a separator; write ${shown(`${prefix}/`)}`,
-    );
 }
 
 /** Runs the command until it ends for another reason than a restart. */

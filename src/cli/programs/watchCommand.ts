@@ -2,9 +2,17 @@ import type { Command } from 'commander';
 import type { MetadataClient } from '../../client/index.js';
 import { onStopSignal } from '../../process/signals.js';
 import { treatOutputAs } from '../../process/stdio.js';
+import { siblingProblem } from '../../protocol/prefixes.js';
 import { ChildCommand, exitBy } from '../data/child/childCommand.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
-import { clientCommand, CommandError, printJsonLines, UsageError, warn } from '../shared/command.js';
+import {
+  clientCommand,
+  CommandError,
+  printJsonLines,
+  refuseIf,
+  UsageError,
+  warn,
+} from '../shared/command.js';
 import { acceptProgram } from '../surfstoreCommand.js';
 import { KeyCopy, settleOption } from './keyCopy.js';
 import { environmentWith } from './variables.js';
@@ -77,6 +85,7 @@ async function runOnChanges(
   let applied: string | undefined;
   try {
     for (let isFirst = true; ; isFirst = false) {
+      for (const { keys } of copy.prefixes) refuseIf(siblingProblem(prefix, keys.keys()));
       const input = jsonOf(copy);
       const code = input === applied ? 0 : await command.run({ env: environmentWith(), input });
       signal.throwIfAborted();

@@ -35,6 +35,11 @@ export class UsageError extends CommandError {
   }
 }
 
+/** @param problem the result of a check, such as those of `protocol/prefixes.ts` @throws UsageError if there is one */
+export function refuseIf(problem: string | undefined): void {
+  if (problem !== undefined) throw new UsageError(problem);
+}
+
 /** The cluster, the connection and the client of a command that talks to a running cluster. */
 export interface Session<Client> {
   readonly cluster: ClusterConfig;

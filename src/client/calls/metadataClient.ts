@@ -163,7 +163,8 @@ export class MetadataClient {
   }
 
   /**
-   * Atomically deletes up to 100,000 keys that begin with the prefix. An empty prefix needs the option `all`.
+   * Atomically deletes up to 100,000 keys that begin with the prefix. An empty prefix needs the option `all`. A prefix
+   * such as `app` is refused if it covers both `app/` and a sibling such as `app-admin/`.
    *
    * @returns the number of deleted keys
    */

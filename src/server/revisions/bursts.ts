@@ -1,11 +1,6 @@
 // Summarizes changes as bursts, so that a user who knows neither a name nor a revision can find a mistake.
-import {
-  type Activity,
-  type Burst,
-  type BurstKind,
-  SiblingCheck,
-  PAUSE_MS,
-} from '../../protocol/activity.js';
+import { type Activity, type Burst, type BurstKind, PAUSE_MS } from '../../protocol/activity.js';
+import { SiblingCheck } from '../../protocol/prefixes.js';
 import { type Attribution, type AuthorFilter, matcherOf } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
 import type { NamedChange, NameSpace } from '../../protocol/records.js';

@@ -6,7 +6,8 @@ import { Deadline } from '../../driver/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { doubtfulTimeText, type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
-import { TooLargeError } from '../../protocol/inputError.js';
+import { InputError, TooLargeError } from '../../protocol/inputError.js';
+import { siblingProblem } from '../../protocol/prefixes.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
@@ -108,6 +109,11 @@ export class RecordService {
   /** Atomically deletes the keys with a prefix, and returns their number. */
   async deletePrefix(prefix: string, context: RequestContext): Promise<number> {
     requireName(context, 'write', 'keys', prefix);
+    if (prefix !== '' && !prefix.endsWith('/')) {
+      await this.log.linearizableRead(context);
+      const problem = siblingProblem(prefix, this.state.keys.withPrefix(prefix, REMOVED_KEYS_MAX) ?? []);
+      if (problem !== undefined) throw new InputError(`${problem}. Nothing was deleted`);
+    }
     const result = await this.log.propose({ type: 'kvDeletePrefix', prefix }, context);
     if (result === 'tooLarge')
       throw new TooLargeError(
