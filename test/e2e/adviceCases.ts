@@ -291,7 +291,8 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     advice: /or run (.*)/,
     // The server never starts, so the wait for its vote fails.
     paste: (advice) => `! ${advice} --wait 1ms`,
-    check: 'surfstore member list "$NAMED" | grep -c :$OTHER_FREE_PORT; surfstore member remove "$NAMED" 1',
+    check:
+      'surfstore member list "$NAMED" --file | grep -c :$OTHER_FREE_PORT; surfstore member remove "$NAMED" 1',
     output: /^1$/m,
   },
   {
