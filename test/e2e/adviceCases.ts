@@ -240,6 +240,27 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     output: /lost: 1 blocks of "lost"/,
   },
   {
+    title: 'put of a private file whose permissions cannot be stored',
+    source: 'to store it without them',
+    before: `${withoutBlock('private/.surfattributes')}; echo secret >'my key'; chmod 600 'my key'`,
+    typed: `"\${main[@]}" put "$NAMED" 'my key' private/key`,
+    status: 1,
+    advice: /without them, run: (.*)/,
+    check: `surfstore cat "$NAMED" private/key; surfstore rm "$NAMED" private/.surfattributes
+            surfstore history compact "$NAMED" --files --all`,
+    output: /^secret$/m,
+  },
+  {
+    title: 'a sync that would upload a new dotfile',
+    source: 'commandWithTree: retyped',
+    before: `mkdir 'my site'; surfstore sync "$NAMED" 'my site' --prefix site/; echo deny >'my site/.htaccess'`,
+    typed: `surfstore sync -v "$NAMED" 'my site' --prefix=site/ --allow empty-folder other-folder`,
+    status: 2,
+    advice: AFTER_RUN,
+    check: 'surfstore cat "$NAMED" site/.htaccess',
+    output: /^deny$/m,
+  },
+  {
     title: 'blocks verify of an old version that lacks a block',
     source: 'to discard the old versions of all files',
     before: `${withoutBlock('replaced')}; echo new >f; surfstore put "$NAMED" f replaced`,
@@ -257,7 +278,7 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     status: 2,
     advice: /the file that (.*) prints/,
     paste: (advice) => `${advice} >members`,
-    check: 'surfstore health members',
+    check: 'surfstore health members --wait 60s',
     output: /^healthy/,
   },
   {
@@ -315,6 +336,17 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     advice: AFTER_RUN,
     check: serving("surfstore server free 0 --data-dir 'my data'"),
     output: /^healthy/,
+  },
+  {
+    title: 'the start of a server whose folder was renamed',
+    source: 'to keep the data, stop its servers',
+    before: `"\${main[@]}" setup c localhost:$FREE_PORT; mkdir -p c/servers-data/server0
+             touch c/servers-data/server0/kept; mv c/servers 'c/new name'`,
+    typed: "surfstore server 'c/new name' 0",
+    status: 2,
+    advice: AFTER_RUN,
+    check: "ls 'c/new name-data/server0'",
+    output: /^kept\n$/,
   },
   {
     title: 'a key with a passphrase',

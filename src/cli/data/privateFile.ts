@@ -36,7 +36,7 @@ export async function keepPrivate(
       (error instanceof CommandError && error.exitCode === EXIT.failure);
     if (!isRefusal) throw error;
     throw new CommandError(
-      `the file is private, and its permissions cannot be stored (${error.message}); to store it without them, run: cat ${path === undefined ? 'FILE' : pathWord(path)} | ${retyped({}, ['-', name])}`,
+      `the file is private, and its permissions cannot be stored (${error.message}); to store it without them, run: cat ${path === undefined ? 'FILE' : pathWord(path)} | ${retyped({ '--allow-empty': false }, ['-', name])}`,
     );
   }
 }
