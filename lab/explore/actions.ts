@@ -1,4 +1,5 @@
 import type { ClusterState, Move } from './cluster.js';
+import { mayDiverge } from './forgetting.js';
 import { removals, type LocalKind } from './hostInput.js';
 import { affords, type Budget, type Place, type Prices } from './model.js';
 import { GONE, type Packet } from './packets.js';
@@ -49,7 +50,11 @@ export function choicesIn(cluster: ClusterState, budget: Budget, termMax: number
       if (slot > 0) offer({ kind: 'giveUp', place, packet }, price.duplicates);
     }
     for (const echo of echoes) if (echo.place === place) offer(echo, price.echoes);
-    if (host.role !== 'down') offerLocal(host, termMax, price, offer);
+    if (host.role !== 'down')
+      offerLocal(host, termMax, price, (move, cost) => {
+        const isLimited = move.kind === 'wipe' && model.forgetful && !mayDiverge(model);
+        if (!isLimited || isHarmlessToWipe(cluster, place)) offer(move, cost);
+      });
     if (host.role === 'leader' && model.directories)
       for (const kind of commandsFor(host, servers)) offer({ kind, place }, price.changes);
   }
@@ -81,6 +86,30 @@ function offerLocal(
   offer({ kind: 'wipe', place }, price.wipes);
   if (host.hasBackup) offer({ kind: 'rollback', place }, price.rollbacks);
   if (!host.isDiskless) offer({ kind: 'diskless', place }, price.diskless);
+}
+
+/**
+ * Whether another server keeps the committed entries and the term, and the restart would outlast no election and no former leader. No
+ * time passes in a search, so this stands for the vote delay, and for the timeouts of requests.
+ */
+function isHarmlessToWipe({ hosts, packets, history }: ClusterState, place: Place): boolean {
+  const running = hosts.filter((host) => host !== undefined);
+  const last = history.safety.committedEntries.at(-1);
+  const isKept = running.some(({ place: at, disk: { submitted } }) => {
+    const holds = ({ index, term }: { index: number; term: number }): boolean =>
+      submitted.base.index >= index || submitted.entries[index - submitted.base.index - 1]?.term === term;
+    return at !== place && (last === undefined || holds(last));
+  });
+  const term = Math.max(...running.map((host) => host.term));
+  const isSettled = running.every(
+    ({ role, term: its }) => role !== 'candidate' && (role !== 'leader' || its === term),
+  );
+  const isTimely = packets.every(
+    ({ message }) =>
+      message === undefined || (message.term >= term && !message.type.startsWith('requestVote')),
+  );
+  const isTermKept = running.some((host) => host.place !== place && host.term === term);
+  return isKept && isTermKept && isSettled && isTimely;
 }
 
 /** The membership commands that this leader would not refuse at once. */

@@ -5,6 +5,7 @@ import type { StoredState } from '../../src/driver/storage.js';
 import { Safety, SafetyViolation, type WatchedServer } from '../sim/safety.js';
 import type { Fingerprints } from './digest.js';
 import { checkCommit, watch } from './fields.js';
+import { mayDiverge } from './forgetting.js';
 import { mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
 import { Numbering } from './numbering.js';
 import { copyOf, digestOf, numbersIn } from './objects.js';
@@ -85,6 +86,7 @@ export class Checks {
     event: CheckedEvent,
     hosts: readonly ({ readonly disk: DiskView } | undefined)[],
   ): SafetyHistory {
+    if (mayDiverge(this.model)) return history;
     const known = history.next.get(event.id);
     if (known) return known;
     const key = `${event.id} ${hosts.map((host) => host?.disk.id).join()}`;

@@ -9,8 +9,9 @@ const REPLICATION = 1;
 const VOTE = 2;
 /** One slot for each append of a window. */
 const WINDOW_SLOTS = [REPLICATION, 3, 4];
+const PRE_VOTE = 5;
 
-/** The core hears of a failed append, chunk or request for a vote, and of no other failure. */
+/** The core hears of a failed append, chunk or request for a vote. That of a pre-vote matters only to a forgetful one. */
 const slots: Readonly<Record<RequestMessage['type'], number>> = {
   appendEntries: REPLICATION,
   installSnapshot: REPLICATION,
@@ -33,11 +34,12 @@ export class CoreHost extends Host {
     return this.running;
   }
 
-  protected boot(): void {
+  protected boot(isNewProcess: boolean): void {
     const { snapshot } = this.durable;
     if (snapshot !== null && snapshot.last.index > this.applied.index)
       this.install([...snapshot.chunks], snapshot.last.index);
-    const recovered = { ...this.durable, applied: this.applied.index };
+    const provenance = isNewProcess ? undefined : this.running?.provenance;
+    const recovered = { ...this.durable, applied: this.applied.index, provenance };
     this.running = new RaftCore(this.config, recovered, randomElectionTicks, this.idSource());
   }
 
@@ -71,7 +73,7 @@ export class CoreHost extends Host {
   }
 
   protected failed({ request }: AwaitedRequest): void {
-    this.input({ type: 'unreachable', peer: request.to });
+    this.input({ type: request.type === 'preVote' ? 'preVoteLost' : 'unreachable', peer: request.to });
   }
 
   protected call(kind: 'propose' | 'read'): void {
@@ -109,11 +111,12 @@ export class CoreHost extends Host {
   protected finish(): void {
     const { role, term } = this.running?.status ?? {};
     const isCampaigning = role === 'candidate' || role === 'preCandidate';
-    this.exchanges = this.exchanges.filter((exchange) =>
-      exchange.slot === VOTE
+    this.exchanges = this.exchanges.filter((exchange) => {
+      if (exchange.slot === PRE_VOTE) return isCampaigning;
+      return exchange.slot === VOTE
         ? isCampaigning && exchange.request.term === term
-        : this.sequenceOf(exchange) > 0,
-    );
+        : this.sequenceOf(exchange) > 0;
+    });
   }
 
   protected driverFacts(): null {
@@ -132,7 +135,8 @@ export class CoreHost extends Host {
       );
     const free =
       slots[request.type] === REPLICATION ? WINDOW_SLOTS.find((slot) => !isTaken(slot)) : undefined;
-    const slot = free ?? slots[request.type];
+    const slot =
+      request.type === 'preVote' && this.model.forgetful ? PRE_VOTE : (free ?? slots[request.type]);
     this.close(
       this.exchanges.find((exchange) => exchange.request.to === request.to && exchange.slot === slot),
     );

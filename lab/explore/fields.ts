@@ -71,7 +71,7 @@ function byTerm(places: ReadonlyMap<number, number>): object {
 export const treatments: Readonly<Record<string, Readonly<Record<string, Treatment>>>> = {
   RaftCore: {
     ...all('kept', 'state', 'membership', 'follower', 'roles', 'election', 'transfer'),
-    ...all('ignored', 'invariants', 'isOutranked'),
+    ...all('ignored', 'invariants', 'isSuperseded'),
   },
   RaftState: {
     ...all('kept', 'term', 'votedFor', 'log', 'snapshot', 'commitIndex', 'applyingIndex', 'role', 'leaderId'),
@@ -88,7 +88,20 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     isShortened: always(false),
     randomTicks: 'ignored',
   },
-  Elections: all('ignored', 'state', 'membership', 'roles'),
+  Elections: { survey: 'kept', ...all('ignored', 'state', 'membership', 'roles') },
+  History: { provenance: 'kept', ...all('ignored', 'state', 'generateId') },
+  Survey: {
+    ...all('ignored', 'state', 'history'),
+    // Only a campaign reads them, and the next one begins anew.
+    ...all(
+      { as: (answers: unknown, { state }) => ['preCandidate', 'candidate'].includes(state.role) && answers },
+      'answers',
+      'conclusive',
+    ),
+    // A candidate that stops yielding acts as if the better server had not answered, which `--losses` covers.
+    yieldingSince: always(null),
+    hasYieldedInRound: always(false),
+  },
   Roles: {
     ...all('kept', 'leader', 'preCandidacy'),
     ...all('ignored', 'state', 'membership', 'follower'),
@@ -127,7 +140,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
   Membership: {
-    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap'),
+    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap', 'history'),
     ...all('kept', 'followedCluster', 'committedIndex', 'retiredSenders'),
     ...all('ignored', 'state', 'generateId', 'mismatches', 'retired'),
   },
@@ -174,7 +187,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'sentRound',
       'replication',
     ),
-    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'isCaughtUp', 'snapshotLag'),
+    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'isCaughtUp', 'snapshotLag', 'disputedRound'),
     catchUpRound: { atRest: (round: object | null) => round && { ...round, ticksLeft: ELECTION_TICKS } },
     // Sequence numbers grow for ever, and are only compared with that of the append in flight: see `AwaitedRequest`.
     sequence: 'ignored',

@@ -122,7 +122,10 @@ export function exploreCommand(): Command {
       '--legacy',
       'the servers begin on old directories, without a configuration; implies --directories',
     )
-    .option('--origins', 'logs in memory have origins, as in a real server')
+    .option(
+      '--forgetful',
+      'the rules of real servers in memory: with --wipes the data must survive, and with --losses too, one history must remain',
+    )
     .option('--window <n>', 'the number of appends that may be in flight to a follower', between(1, 3))
     .option('--large', 'every entry is larger than the size limit of an append')
     .option('--in-flight <n>', 'skip states with more than n messages in flight', wholeNumber)
@@ -198,6 +201,10 @@ export function readFlags(command: Command, words: readonly string[]): ExploreFl
   if (members < 3 && model.wipes + model.rollbacks + model.diskless > 0)
     command.error(
       'error: recovering from a lost disk needs a majority without that server; use --servers 3 or more',
+    );
+  if (model.forgetful && (model.directories || model.kills > 0))
+    command.error(
+      'error: a forgetful server has no directory that outlasts a kill; use --wipes or --crashes',
     );
   if (model.stranger && duplicateStarts.includes(model.start))
     command.error(

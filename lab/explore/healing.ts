@@ -2,6 +2,7 @@ import { SafetyViolation } from '../sim/safety.js';
 import { isConfiguration, votersIn } from '../sim/voters.js';
 import { lossOf } from './actions.js';
 import { isBusy, type ClusterState } from './cluster.js';
+import { mayDiverge } from './forgetting.js';
 import type { Place } from './model.js';
 import { GONE } from './packets.js';
 import { RuleBroken, type HostState } from './space.js';
@@ -13,6 +14,8 @@ export const LIVENESS = 'liveness';
 const MOVES_MAX = 2_000;
 /** Each server may have to learn the term, and then fail or win. */
 const ROUNDS_PER_SERVER = 8;
+/** More heartbeats than a leader with a majority needs to supersede another history. */
+const SILENCE_ROUNDS = 6;
 
 /** One process of each server: the second one, unless it has stopped or belongs to another cluster. */
 function activeIn({ hosts, space }: ClusterState): HostState[] {
@@ -88,8 +91,13 @@ export function heal(cluster: ClusterState): void {
     } else {
       const isDone = leader.acknowledged >= proposed.index && leader.waitingReads === 0;
       const members = active.filter(({ place }) => leader.members.includes(place % servers));
-      if (isDone && members.every((host) => host.applied >= proposed.index && isVoterFor(leader, host)))
+      if (isDone && members.every((host) => host.applied >= proposed.index && isVoterFor(leader, host))) {
+        requireOneHistory(members);
         return;
+      }
+      // A leader whose history the others refuse notices in time that it has lost its majority.
+      if (mayDiverge(cluster.space.model) && round % SILENCE_ROUNDS === SILENCE_ROUNDS - 1)
+        for (const { place } of leaders) cluster.make({ kind: 'silence', place });
       for (const { place } of leaders) cluster.make({ kind: 'heartbeat', place });
     }
   }
@@ -99,6 +107,16 @@ export function heal(cluster: ClusterState): void {
       ? 'no leader is elected after all faults have ended'
       : 'after all faults have ended, a new entry does not reach every server, or a member is not promoted',
   );
+}
+
+function requireOneHistory(hosts: readonly HostState[]): void {
+  const known = new Map<number, string>();
+  for (const { index, term, command } of hosts.flatMap(({ disk }) => disk.submitted.entries)) {
+    const entry = `${term} ${command}`;
+    if ((known.get(index) ?? entry) !== entry)
+      throw stuck(`after all faults have ended, the servers differ in entry ${index}`);
+    known.set(index, entry);
+  }
 }
 
 function restartRetired(cluster: ClusterState): void {

@@ -16,6 +16,7 @@ import { SafetyViolation } from '../sim/safety.js';
 import { oldIdentity } from '../sim/voters.js';
 import type { Digest } from './digest.js';
 import { expire, isTransferring, partsOf, sequencesInFlight, silenceFollowers } from './fields.js';
+import { checkLineage, mayDiverge } from './forgetting.js';
 import { FOREIGN_PEER_LIST, mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
 import { digestOf, numbersIn, resetTimers, tokenOf } from './objects.js';
 import { emptyReaction, removals, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
@@ -114,6 +115,7 @@ export abstract class Host {
     this.counter.idCount = this.idCount;
     this.isReceiving = input.kind === 'request';
     this.dispatch(input);
+    if (this.core?.isSuperseded === true && mayDiverge(this.model)) this.dispatch({ kind: 'wipe' });
     if (this.model.disks === 'instant')
       while (this.writes.length > 0 && this.core !== undefined) this.write();
     this.finish();
@@ -201,7 +203,7 @@ export abstract class Host {
   protected abstract driverFacts(): unknown;
 
   protected get config(): RaftConfig {
-    const { directories, join, large, spare, changes, window, origins } = this.model;
+    const { directories, join, large, spare, changes, window, forgetful } = this.model;
     const members = this.model.servers - spare;
     // A new directory in a cluster whose members may have changed needs the current cluster file, and `--join`.
     const isAdded = this.id >= members || (changes > 0 && this.generation > 0);
@@ -214,10 +216,10 @@ export abstract class Host {
       joins: isAdded || (join && this.generation > 0 && this.id > 0),
       ...(large ? { appendBytesMax: 1 } : {}),
       ...(window > 1 ? { appendWindow: () => window } : {}),
-      ...(origins && !directories && { originOf: termOf }),
+      ...(forgetful && { isForgetful: true, openingCommands: this.newestId() }),
       hasDirectory: directories && this.unusedDirectory === undefined,
       // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
-      voteDelayTicks: this.wipes > 0 && !directories ? defaultRaftConfig.electionMaxTicks : 0,
+      voteDelayTicks: this.wipes > 0 && !directories && !forgetful ? defaultRaftConfig.electionMaxTicks : 0,
       tailEntriesMax: 0,
     };
   }
@@ -238,6 +240,12 @@ export abstract class Host {
   protected idSource(): () => string {
     const { counter, id, generation } = this;
     return () => tokenOf(id, generation, (counter.idCount += 1));
+  }
+
+  /** A new leader has just generated the id of its leadership. */
+  private newestId(): () => string[] {
+    const { counter, id, generation } = this;
+    return () => [tokenOf(id, generation, counter.idCount)];
   }
 
   /** Notes a step of the core. */
@@ -262,6 +270,11 @@ export abstract class Host {
   protected submit(batch: StorageBatch): void {
     if (batch.truncateFrom !== null && this.core?.status.role === 'leader')
       throw new SafetyViolation('leader append-only', `leader ${this.id} truncates its log`);
+    if ((batch.truncateFrom ?? Infinity) <= this.applied.index && batch.snapshot === null)
+      throw new SafetyViolation(
+        'committed entries are immutable',
+        `server ${this.id} truncates what it has applied`,
+      );
     this.writes.push({ batch, after: afterBatch(this.submitted, batch, this.justStaged) });
     this.observe({ kind: 'submitted', batch: { ...batch, number: 0 } });
   }
@@ -488,7 +501,8 @@ export abstract class Host {
     if (this.reaction.outputs.some((output) => output.role?.role === 'leader'))
       this.observe({ kind: 'elected', term });
     if (commitIndex > committedBefore) this.observe({ kind: 'committed', index: commitIndex, term });
-    if (core.isOutranked)
+    if (this.model.forgetful) checkLineage(core, this.submitted, COMMAND);
+    if (core.isSuperseded)
       throw new SafetyViolation('state machine safety', `server ${this.id} drops committed entries`);
     const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
     if (hasUnanswered && !isTransferring(core))
@@ -513,10 +527,6 @@ export abstract class Host {
     const { durable, submitted, lost } = this;
     this.reaction.observations.push({ observed, durable, submitted, lost });
   }
-}
-
-function termOf(first: Entry | undefined): number | undefined {
-  return first?.term;
 }
 
 function onNetwork<Sent extends Message>(message: Sent): Sent {

@@ -52,8 +52,8 @@ export interface ClusterModel extends Readonly<Record<CountedKind, number>> {
   readonly spare: number;
   /** Whether the servers begin on old directories, whose cluster has no configuration. */
   readonly legacy: boolean;
-  /** Whether the logs of servers in memory have origins. The term of the first entry stands for one. */
-  readonly origins: boolean;
+  /** Whether the servers follow the rules of real servers in memory; see forgetting.ts. Needs the driver `core`. */
+  readonly forgetful: boolean;
   /** The number of terms after the highest one of the start. */
   readonly terms: number;
   /** Whether one server may get a duplicate process on an empty directory while its first process keeps running. */
@@ -113,7 +113,7 @@ export const defaultModel: ClusterModel = {
   changes: 0,
   spare: 0,
   legacy: false,
-  origins: false,
+  forgetful: false,
   twin: false,
   stranger: false,
   join: false,
@@ -145,7 +145,7 @@ export function modelWith(changes: Partial<ClusterModel>): ClusterModel {
   return {
     ...model,
     twin: twin || stranger,
-    driver: model.window > 1 ? 'core' : model.driver,
+    driver: model.window > 1 || model.forgetful ? 'core' : model.driver,
     directories: model.directories || needsDirectories,
     // These distinguish servers by id. For example, a leader transfers its leadership to the first server that is
     // ready.

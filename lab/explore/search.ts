@@ -95,7 +95,11 @@ export class Search {
     this.space = new StateSpace(model, plan.goal, stepObserver?.probe);
     this.start = startOf(this.space);
     this.termMax = model.terms + Math.max(...this.start.hosts.map((host) => host?.term ?? 0));
-    this.usesSleep = model.reduction && model.grain === 'message' && model.inFlight === 0;
+    this.usesSleep =
+      model.reduction &&
+      model.grain === 'message' &&
+      model.inFlight === 0 &&
+      !(model.forgetful && model.wipes > 0);
     this.discover(this.start, budgetOf(model), 0, -1, 0);
   }
 

@@ -242,6 +242,7 @@ const refusalTexts: Readonly<Record<RefusalReason, string>> = {
   roster: 'different peer list',
   cluster: 'different cluster id',
   history: 'divergent log',
+  lineage: 'unknown leadership',
 };
 
 function messageText(message: Message): string {

@@ -191,7 +191,16 @@ export const searches: readonly ListedSearch[] = [
     twin: true,
     heartbeats: 1,
   }),
-  search('origins', 'q70 q71', { ...exchanges, origins: true, terms: 3, entries: 0, heartbeats: 1 }),
+  search('a restart in memory', 'q68 q70', {
+    ...dialogues,
+    forgetful: true,
+    start: 'lagging',
+    terms: 1,
+    timeouts: 2,
+    entries: 1,
+    wipes: 1,
+    heartbeats: 1,
+  }),
   search('second process, old leader', 't02 t03', {
     ...exchanges,
     start: 'diverged',

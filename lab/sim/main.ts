@@ -3,6 +3,7 @@ import { Command, Option } from 'commander';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { raftPage } from '../../src/config/builtFiles.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord } from '../../src/util/shellWord.js';
@@ -13,6 +14,7 @@ import { utf8Text } from '../../src/util/utf8.js';
 import { counted } from '../../src/util/format.js';
 import type { Condition } from './conditions.js';
 import { checkClientHistory } from './historyCheck.js';
+import { runInMemory } from './inMemory/memoryRun.js';
 import { generatePlan } from './generatePlan.js';
 import { exitOnBadUsage, wholeNumber } from '../kit/flagValues.js';
 import { bugNamed, conditionsFlag } from './simFlags.js';
@@ -27,6 +29,7 @@ interface Flags {
   readonly hours?: number;
   readonly servers?: number;
   readonly with: readonly Condition[];
+  readonly inMemory?: boolean;
   readonly bug?: string;
   readonly plan?: string;
   readonly trace?: boolean;
@@ -55,6 +58,15 @@ const program = new Command('sim')
   .option('--hours <n>', 'stop after this many simulated cluster-hours', Number)
   .option('--servers <n>', 'the size of every cluster (default: random)', wholeNumber)
   .addOption(conditionsFlag())
+  .addOption(
+    new Option('--in-memory', 'kill and restart servers that have no data directories').conflicts([
+      'with',
+      'bug',
+      'plan',
+      'hours',
+      'hashes',
+    ]),
+  )
   .option('--bug <id>', 'inject one of the bugs that raft.html demonstrates into every server', bugNamed)
   .option(
     '--plan <file>',
@@ -72,7 +84,32 @@ const { bug } = flags;
 const watched: RunOptions = { checkHistory: checkClientHistory, bug };
 const self = toolCommand('sim', import.meta.filename);
 
-process.exitCode = flags.plan === undefined ? await runSeeds() : await replay(flags.plan);
+if (flags.inMemory === true) process.exitCode = await runSeedsInMemory();
+else process.exitCode = flags.plan === undefined ? await runSeeds() : await replay(flags.plan);
+
+async function runSeedsInMemory(): Promise<number> {
+  const totals = { runs: 0, kills: 0, drops: 0, survivals: 0, longestElectionMs: 0, violations: 0 };
+  const servers = flags.servers === undefined ? '' : ` --servers ${flags.servers}`;
+  for (let seed = flags.seed; seed < flags.seed + flags.seeds; seed += 1) {
+    const { violation, ...counts } = runInMemory(seed, flags.servers, withTrace().onTraceLine);
+    totals.runs += 1;
+    for (const name of ['kills', 'drops', 'survivals'] as const) totals[name] += counts[name];
+    totals.longestElectionMs = Math.max(totals.longestElectionMs, Math.round(counts.longestElectionMs));
+    // Lets the promises of the run's writes settle, and signals arrive.
+    await setImmediate();
+    if (violation === undefined) continue;
+    totals.violations += 1;
+    process.stdout.write(
+      `seed ${seed} failed; reproduce with: ${self} --in-memory --seed ${seed} --seeds 1${servers} --trace\nVIOLATION of ${violation.message}\n`,
+    );
+    if (flags.keepGoing !== true) break;
+  }
+  process.stdout.write(
+    `${counted(totals.runs, 'run')} from seed ${flags.seed}: ${counted(totals.kills, 'kill')}, ${counted(totals.survivals, 'round')} that the data had to survive, ` +
+      `${counted(totals.drops, 'state')} dropped, longest election ${totals.longestElectionMs} ms, ${counted(totals.violations, 'violation')}\n`,
+  );
+  return totals.violations === 0 ? 0 : 1;
+}
 
 async function runSeeds(): Promise<number> {
   const summary = new Summary();

@@ -449,6 +449,7 @@ function settingsOf(plan: Plan): SimServerSettings {
     raft: {
       ...defaultRaftConfig,
       ...plan.raft,
+      isForgetful: plan.hasDirectory === false,
       appendWindow: () => plan.appendWindow ?? 1,
       // Peer-list hashes are compared only in plans where they can differ, because every message carries its sender's.
       roster: plan.faults.some(({ kind }) => kind === 'move') ? 'list' : '',

@@ -275,6 +275,7 @@ export class SimServer implements WatchedServer, AtPlace {
         roster: settings.raft.roster + (knownMoves === 0 ? '' : `.${knownMoves}`),
         joins: this.joins || this.editedFile !== undefined,
         hasDirectory: this.hasDirectory,
+        ...(this.withDirectory !== undefined && { isForgetful: true }),
         id: this.id,
         servers: this.editedFile ?? Array.from({ length: settings.serverCount }, (_, id) => id),
       },

@@ -40,7 +40,7 @@ export interface NodeListener {
   /** Reasons for the core's decisions; never empty. */
   traced?(records: readonly TraceRecord[]): void;
   lifecycleChanged?(state: LifecycleState): void;
-  /** This server in memory has dropped the entries up to this index, and its state, for a log of a later origin. */
+  /** This server in memory has dropped the entries up to this index, and its state, for the history of other servers. */
   startedOver?(lastApplied: number): void;
   /** Reported once per outage, not for each failed request. */
   peerUnreachable?(peer: NodeId, reason: string): void;

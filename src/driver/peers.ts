@@ -10,6 +10,7 @@ interface PeerEvents {
   answered(response: ResponseMessage): void;
   /** A request whose loss matters has failed. */
   unreachable(peer: NodeId): void;
+  preVoteLost(peer: NodeId): void;
 }
 
 /** The channels to all peers. */
@@ -61,7 +62,9 @@ export class Peers {
   private reportsOf(peer: NodeId): ChannelReports {
     const failed = (request: RequestMessage, reason: string): void => {
       this.health.failed(peer, reason);
-      if (mustReportFailure(request)) this.news.unreachable(peer);
+      // Heartbeats are repeated anyway.
+      if (request.type === 'preVote') this.news.preVoteLost(peer);
+      else if (request.type !== 'heartbeat') this.news.unreachable(peer);
     };
     return {
       failed,
@@ -215,11 +218,6 @@ function continuesWindow(request: RequestMessage, last: RequestMessage | undefin
   if (request.type !== 'appendEntries' || last?.type !== 'appendEntries' || size >= APPEND_WINDOW_MAX)
     return false;
   return request.term === last.term && request.prevLogIndex === last.prevLogIndex + last.entries.length;
-}
-
-/** Whether the core must be told that this request failed. Heartbeats and pre-votes are repeated anyway. */
-function mustReportFailure({ type }: RequestMessage): boolean {
-  return type === 'appendEntries' || type === 'installSnapshot' || type === 'requestVote';
 }
 
 /** Turns the outcomes of individual requests into one report when an outage begins and one when it ends. */

@@ -1,6 +1,7 @@
 import { SlotMap } from '../util/slotMap.js';
 import type { RaftConfig } from '../raft/config.js';
 import { RaftCore } from '../raft/core.js';
+import type { LogProvenance } from '../raft/inMemory/history.js';
 import type { LogTail } from '../raft/log.js';
 import { votersOf, type Configuration, type RequestedChange } from '../raft/membership/configuration.js';
 import {
@@ -77,6 +78,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private readonly transferCallbacks: ((end: LeadershipTransferResult | null) => void)[] = [];
   /** Remaining ticks in which this process does not vote, because it may have forgotten a vote. */
   private voteDelayTicks: number;
+  private provenance: LogProvenance | undefined;
 
   constructor(private readonly options: RaftNodeOptions<Result>) {
     const { raft, storage, transport, listener = {}, cutLinks = new CutLinks() } = options;
@@ -93,6 +95,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       {
         answered: (message) => this.post({ type: 'receive', message }),
         unreachable: (peer) => this.post({ type: 'unreachable', peer }),
+        preVoteLost: (peer) => this.post({ type: 'preVoteLost', peer }),
       },
       listener,
     );
@@ -414,11 +417,13 @@ export class RaftNode<Result> implements PeerRequestHandler {
     for (const done of this.transferCallbacks.splice(0)) done(end);
   }
 
-  /** Restarts with an empty log and state, because the other servers have begun a later log in memory. */
+  /** Forgets everything, as a new process in memory would, because the history of other servers has prevailed. */
   private startOver(): void {
     const { storage, stateMachine } = this.options;
     this.takeDown('crashed', 'steppedDown', 'the cluster has started anew while the call waited');
-    storage.dropLog?.();
+    storage.clear?.();
+    this.provenance = undefined;
+    this.voteDelayTicks = this.options.raft.voteDelayTicks;
     this.listener.startedOver?.(stateMachine.lastApplied);
     stateMachine.load().install(0);
     this.restore();
@@ -437,6 +442,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.core !== undefined)
       this.lastStatus = { ...this.core.status, role: 'follower', leader: null, hasQuorum: false, peers: [] };
     this.voteDelayTicks = this.core?.voteDelayTicksLeft ?? this.voteDelayTicks;
+    this.provenance = this.core?.provenance ?? this.provenance;
     this.core = undefined;
     this.leading = false;
     this.queue = [];
@@ -474,7 +480,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private run(raft: RaftConfig, stored: StoredState, presumeLeader: boolean): Error | null {
     const { randomElectionTicks, generateId, ticker, storage } = this.options;
     const config = { ...raft, heldBytesMax: storage.reader?.heldBytesMax ?? Infinity };
-    const past = { ...stored, applied: this.lastApplied, presumeLeader };
+    const past = { ...stored, applied: this.lastApplied, presumeLeader, provenance: this.provenance };
     try {
       this.core = new RaftCore(config, past, randomElectionTicks, generateId);
     } catch (error) {
@@ -526,7 +532,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.core === undefined) return;
     const output = this.core.step(input);
     if (this.core.isReplaced && this.takeDown('replaced', 'stoppedWhileWaiting', REPLACED)) return;
-    if (this.core.isOutranked) {
+    if (this.core.isSuperseded) {
       this.startOver();
       return;
     }

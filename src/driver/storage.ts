@@ -64,8 +64,8 @@ export interface Storage {
   stageStream?(snapshot: StreamedSnapshot, done: (error: Error | null, staged: Snapshot) => void): void;
   /** Reads back everything submitted so far, once it is durable; a new storage yields `nothingStored`. */
   load(done: (error: Error | null, stored: StoredState) => void): void;
-  /** For a storage in memory: discards everything but term and vote. */
-  dropLog?(): void;
+  /** For a storage in memory: discards everything. */
+  clear?(): void;
   /** Releases the storage's resources once all submitted batches are written. `done` is called even on failure. */
   close(done: (error?: Error) => void): void;
 }

@@ -5,6 +5,8 @@ export interface OpenedLog {
   readonly isEmpty: boolean;
   /** Whether it holds nothing but the configuration of a bootstrap. */
   readonly isBootstrap: boolean;
+  /** The command of its last entry, if it has one. */
+  readonly lastCommand?: string | undefined;
 }
 
 /** Everything that shapes a core's behaviour. Times are counted in ticks of the driver's clock. */
@@ -24,10 +26,11 @@ export interface RaftConfig {
   /** The commands that must precede all proposals of a new leader's term. If there are any, they replace the no-op. */
   readonly openingCommands?: (log: OpenedLog) => readonly string[];
   /**
-   * For a server in memory: the origin of its log, if it has one (membership/origin.ts).
-   * @param first the first entry; undefined if the log is empty, or if the state machine must be asked in its place
+   * Whether the servers lose their logs and votes with their processes, and follow the rules of inMemory/history.ts.
+   *
+   * @default false
    */
-  readonly originOf?: (first: Entry | undefined) => number | undefined;
+  readonly isForgetful?: boolean;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**

@@ -2,16 +2,17 @@ import { TERM_JUMP_MAX, validateRaftConfig, type RaftConfig } from './config.js'
 import { Elections } from './election.js';
 import { Follower } from './follower.js';
 import { LeadershipTransfer } from './leadershipTransfer.js';
+import { History, type LogProvenance } from './inMemory/history.js';
 import { Invariants } from './invariants.js';
 import { RaftLog, type LogTail, type ReleasedEntries } from './log.js';
 import { Membership } from './membership/membership.js';
-import { outrankedLog } from './membership/origin.js';
 import { NOTHING, type Input, type Output, type ReadConfirmation, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
 import { adoptSnapshot, diskShort, installSnapshot } from './snapshot.js';
 import { RaftState } from './state.js';
 import { statusOf, type CoreStatus } from './status.js';
 import {
+  isLeaderRequest,
   isRequest,
   type Entry,
   type EntryId,
@@ -37,6 +38,8 @@ interface RecoveredState {
   readonly entries: readonly Entry[];
   /** @default null */
   readonly snapshot?: Snapshot | null;
+  /** As the previous core of this process has left it. */
+  readonly provenance?: LogProvenance | undefined;
   /** Index of the last applied entry, which is therefore committed; at least the last index of the snapshot. */
   readonly applied: number;
   /**
@@ -61,11 +64,12 @@ const LAST_TICKS = 5;
  *     AppendEntries RPC     follower.ts     refuseOutdated (1), handleAppendEntries (2 to 5)
  *     All Servers           state.ts        takeOutput (apply); here: receive (higher term)
  *     Followers             election.ts     tick; roles.ts: heardFromLeader
- *     Candidates            roles.ts        becomeCandidate; election.ts: startElection, count
+ *     Candidates            roles.ts        becomeCandidate; election.ts: startElection, countVotes
  *     Leaders               leader.ts       contactAll, propose, sendAppends, handleResponse, committedWith
  *
  * Membership changes (dissertation, chapter 4) are in membership/, whose rules membership.ts lists. The other large
- * additions to the paper are pacing.ts (which appends may be delayed) and leadershipTransfer.ts.
+ * additions to the paper are pacing.ts (which appends may be delayed), leadershipTransfer.ts, and inMemory/, for servers
+ * that lose their logs with their processes.
  */
 export class RaftCore {
   private readonly state: RaftState;
@@ -76,12 +80,12 @@ export class RaftCore {
   private readonly invariants: Invariants;
   /** The leadership transfer in progress. It outlives this server's leadership, until the new leader is known. */
   private transfer: LeadershipTransfer | null = null;
-  /** Whether committed entries are outranked (rule O2). The driver must start a new core without log and state. */
-  isOutranked = false;
+  /** Whether another history has prevailed (rule M5). The driver must start anew, as an empty process would. */
+  isSuperseded = false;
 
   /**
    * @param randomElectionTicks returns a new election timeout, in ticks, each time it is called
-   * @param generateId generates a cluster, directory or incarnation id; needed only with a data directory
+   * @param generateId generates the id of a cluster, a directory, an incarnation or a leadership
    * @throws Error when the configuration is invalid
    * @throws InvariantViolation when the recovered state contradicts itself
    */
@@ -96,7 +100,9 @@ export class RaftCore {
     const { hardState, identity = null, snapshot = null, applied } = recovered;
     this.state = new RaftState(config, log, hardState, snapshot, applied, randomElectionTicks);
     if (recovered.presumeLeader === true) this.state.leaderContactTicks = 0;
-    this.membership = new Membership(this.state, identity, generateId);
+    const history =
+      config.isForgetful === true ? new History(this.state, generateId, recovered.provenance) : null;
+    this.membership = new Membership(this.state, identity, generateId, history);
     this.follower = new Follower(this.state, this.membership);
     this.roles = new Roles(this.state, this.membership, this.follower);
     this.election = new Elections(this.state, this.membership, this.roles);
@@ -183,6 +189,11 @@ export class RaftCore {
     return this.membership.isReplaced;
   }
 
+  /** What the next core of this process needs besides the contents of the storage. */
+  get provenance(): LogProvenance | undefined {
+    return this.membership.history?.provenance;
+  }
+
   get logTail(): LogTail {
     return this.state.log.tail;
   }
@@ -203,6 +214,9 @@ export class RaftCore {
       case 'unreachable':
         leader?.followers.get(input.peer)?.unreachable();
         election.unreachable(input.peer);
+        break;
+      case 'preVoteLost':
+        election.survey?.failed(input.peer);
         break;
       case 'propose':
         state.isDiskSlow = input.isDiskSlow === true;
@@ -264,6 +278,7 @@ export class RaftCore {
   private endStep(): Output {
     const { state, membership, roles } = this;
     const { draft } = state;
+    if (this.election.survey !== null) this.election.decide();
     roles.leader?.advance(this.transfer !== null);
     membership.followCommitted();
     if (!membership.isVoter) roles.stepDown();
@@ -308,8 +323,11 @@ export class RaftCore {
       const metadata = isLean
         ? membership.addresseeOf(to)
         : membership.metadataFor(to, (leader ?? membership.rollback).acknowledgedBy(to));
+      const isProbe = isLeaderRequest(message) && leader?.followers.get(to)?.isProbing === true;
+      const log = isProbe || isElectoral(message) ? membership.history?.summary : undefined;
+      const own = log === undefined ? { sender } : { sender, log };
       // An object spread that adds properties takes twice as long here, including encoding.
-      messages[position] = Object.assign({}, message, { sender }, metadata);
+      messages[position] = Object.assign({}, message, own, metadata);
     });
   }
 
@@ -365,7 +383,10 @@ export class RaftCore {
   private receive(message: Message): void {
     const { state } = this;
     if (message.to !== state.id || !this.membership.isPeer(message)) return;
-    if (!this.acceptsOrigin(message) || !this.acceptsSender(message)) return;
+    if (this.handlesRefusedHistory(message)) return;
+    const isAccepted = this.acceptsSender(message);
+    this.election.noteAnswer(message, isAccepted);
+    if (!isAccepted || (isLeaderRequest(message) && !this.acceptsHistory(message))) return;
     if (message.term > state.term + TERM_JUMP_MAX) return;
     if (message.term < state.term) {
       // A response of an earlier term is obsolete.
@@ -381,27 +402,33 @@ export class RaftCore {
       }
       const { from, term, type } = message;
       state.trace({ kind: 'newerTerm', term, from, message: type, oldTerm: state.term });
+      this.election.noteHigherTerm(message);
       this.roles.becomeFollower(term, null);
     }
     this.handle(message);
   }
 
-  /** Rules O2 and O3. A refusal carries the origin, so that its recipient drops its log. */
-  private acceptsOrigin(message: Message): boolean {
-    const { state, roles } = this;
-    // A server of another cluster must not cost this one its log.
-    if (message.sender?.origin === undefined || message.sender.roster !== state.config.roster) return true;
-    const outranked = outrankedLog(state, message);
-    if (outranked === 'sender') {
-      if (isRequest(message)) this.refuse(message, 'history');
-      else roles.leader?.followers.get(message.from)?.unreachable();
-    } else if (outranked === 'own' && state.commitIndex > 0) this.isOutranked = true;
-    else if (outranked === 'own') {
-      roles.stepDown();
-      state.truncateFrom(1);
-    }
-    const isAboutOrigin = message.type === 'refusal' && message.reason === 'history';
-    return outranked !== 'sender' && !this.isOutranked && !isAboutOrigin;
+  /** Rules M4 and M5, which come before the comparison of terms. */
+  private acceptsHistory(request: LeaderRequest): boolean {
+    const { history } = this.membership;
+    if (history === null) return true;
+    const { leaderId, leaderContactTicks, config } = this.state;
+    const hasLiveLeader =
+      this.roles.leader?.hasQuorum ?? (leaderId !== null && leaderContactTicks < config.stickyTicks);
+    const verdict = history.judge(request, this.follower.committedIndex, hasLiveLeader);
+    if (verdict === 'startOver') this.isSuperseded = true;
+    else if (verdict !== 'follow') this.refuse(request, verdict);
+    return verdict === 'follow';
+  }
+
+  /** The leader's side of rules M5 and M6. Returns whether the message is such a refusal. */
+  private handlesRefusedHistory(message: Message): boolean {
+    if (message.type !== 'refusal' || message.sender?.leadership === undefined) return false;
+    const { from, reason } = message;
+    if (this.membership.history === null || (reason !== 'history' && reason !== 'lineage')) return false;
+    if (reason === 'history' && this.roles.leader?.hasQuorum === false) this.roles.stepDown();
+    this.roles.leader?.handleRefusal(from, reason);
+    return true;
   }
 
   private acceptsSender(message: Message): boolean {
@@ -469,7 +496,10 @@ export class RaftCore {
   private follow(request: LeaderRequest): void {
     const refusal = request.type === 'appendEntries' ? this.membership.validateHistory(request) : null;
     if (refusal !== null) {
-      this.refuse(request, refusal);
+      // Only the terms show that two histories differ if their lineages have forgotten where.
+      if (this.membership.history !== null && request.sender?.leadership !== undefined)
+        this.isSuperseded = true;
+      else this.refuse(request, refusal);
       return;
     }
     const hasQuorum = this.roles.heardFromLeader(request);
@@ -478,6 +508,15 @@ export class RaftCore {
     this.follower.handle(request, takesOver);
     if (takesOver) this.election.takeOver();
   }
+}
+
+function isElectoral({ type }: Message): boolean {
+  return (
+    type === 'preVote' ||
+    type === 'preVoteResponse' ||
+    type === 'requestVote' ||
+    type === 'requestVoteResponse'
+  );
 }
 
 /** Pre-votes and their grants name a term that no server has entered yet; they change no server's term. */

@@ -1,21 +1,35 @@
 import { isBetween } from './config.js';
+import { Survey } from './inMemory/survey.js';
 import { votersOf } from './membership/configuration.js';
 import type { Membership } from './membership/membership.js';
 import type { CampaignCause, VoteRefusal } from './output.js';
 import type { Candidacy, Roles } from './roles.js';
 import type { RaftState } from './state.js';
-import type { EntryId, NodeId, PreVote, PreVoteResponse, RequestVote, RequestVoteResponse } from './types.js';
+import type {
+  EntryId,
+  Message,
+  NodeId,
+  PreVote,
+  PreVoteResponse,
+  RequestVote,
+  RequestVoteResponse,
+} from './types.js';
 
 /** Both sides of an election (section 5.2): first the voter, then the candidate. */
 export class Elections {
+  /** Null unless the servers are forgetful, in which case a majority may not be enough. */
+  readonly survey: Survey | null;
+
   constructor(
     private readonly state: RaftState,
     private readonly membership: Pick<
       Membership,
-      'isVoter' | 'isAnnounced' | 'isWaiting' | 'isAddressee' | 'counts'
+      'isVoter' | 'isAnnounced' | 'isWaiting' | 'isAddressee' | 'counts' | 'history'
     >,
     private readonly roles: Roles,
-  ) {}
+  ) {
+    this.survey = membership.history && new Survey(state, membership.history);
+  }
 
   /**
    * Leader stickiness (section 6): a server does not help to replace the leader if it is the leader or has heard from
@@ -110,7 +124,8 @@ export class Elections {
   /** The reasons that hold for votes and pre-votes alike. */
   private commonVoteRefusal(request: PreVote | RequestVote): VoteRefusal | null {
     if (this.mayHaveForgottenVote) return 'startedRecently';
-    return this.state.log.isUpToDate(request.lastLogTerm, request.lastLogIndex) ? null : 'olderLog';
+    if (this.state.log.isUpToDate(request.lastLogTerm, request.lastLogIndex)) return null;
+    return this.membership.history?.isOtherHistory(request) === true ? null : 'olderLog';
   }
 
   private traceVoteDecision(request: PreVote | RequestVote, refusal: VoteRefusal | null): void {
@@ -133,6 +148,7 @@ export class Elections {
    */
   tick(): boolean {
     const { state, membership } = this;
+    if (this.survey !== null && this.decide()) return true;
     const hasAskedAgain = this.askAgain();
     // While its vote is being written the election cannot be decided: another campaign would only waste the term.
     if (!this.mayCampaign || state.isVoting) return hasAskedAgain;
@@ -196,6 +212,7 @@ export class Elections {
     const { state } = this;
     const silentTicks = state.leaderHeardAt === null ? null : state.ticksSinceStart - state.leaderHeardAt;
     state.trace({ kind: 'campaign', term: state.term, cause, silentTicks });
+    this.survey?.beginRound();
     const { preVotes } = this.roles.becomePreCandidate(state.electionTimer.isShortened, cause === 'handOver');
     if (state.config.paperElections === true || preVotes.size >= state.majority) this.startElection();
     else for (const to of this.otherVoters) this.ask('preVote', to, state.term + 1);
@@ -208,7 +225,44 @@ export class Elections {
     if (preCandidacy === null || !response.granted || response.term !== state.term + 1) return;
     if (!this.membership.counts(response.from, response.sender)) return;
     preCandidacy.preVotes.add(response.from);
-    if (preCandidacy.preVotes.size >= state.majority && this.membership.isVoter) this.startElection();
+    this.countPreVotes();
+  }
+
+  private countPreVotes(): boolean {
+    const { preCandidacy } = this.roles;
+    if (preCandidacy === null || !this.membership.isVoter || !this.areEnough(preCandidacy.preVotes))
+      return false;
+    this.startElection();
+    return true;
+  }
+
+  private areEnough(votes: ReadonlySet<NodeId>): boolean {
+    return votes.size >= this.state.majority && this.survey?.permits(votes) !== false;
+  }
+
+  /**
+   * Among forgetful servers, a refusal, a failure or the passing of time can decide a campaign too.
+   *
+   * @returns whether the role has changed
+   */
+  decide(): boolean {
+    return this.countVotes() || this.countPreVotes();
+  }
+
+  /** Call for each message from a peer, whatever its term. @param isAccepted whether its sender belongs to this cluster */
+  noteAnswer({ type, from, log }: Message, isAccepted: boolean): void {
+    if (type !== 'preVoteResponse' && type !== 'requestVoteResponse' && type !== 'refusal') return;
+    if (isAccepted) this.survey?.answered(from, log);
+    else this.survey?.failed(from);
+  }
+
+  /** Call before a higher term is adopted. */
+  noteHigherTerm({ type }: Message): void {
+    const { survey, state } = this;
+    survey?.resetPatience();
+    // Others may be yielding to this server, so it asks again at once, in the right term.
+    if (survey !== null && state.role === 'preCandidate' && type === 'preVoteResponse')
+      state.electionTimer.elapsed = state.electionTimer.timeout;
   }
 
   /**
@@ -217,6 +271,7 @@ export class Elections {
    */
   private startElection(): void {
     this.roles.becomeCandidate();
+    this.survey?.askAgain();
     for (const to of this.otherVoters) this.ask('requestVote', to, this.state.term);
   }
 
@@ -251,19 +306,26 @@ export class Elections {
     if (!this.state.isVoting) this.count(this.state.id);
   }
 
-  /** Figure 2, candidates: "If votes received from majority of servers: become leader". */
   private count(voter: NodeId): void {
-    const { state, candidacy } = this;
-    if (candidacy === null) return;
-    const votes = candidacy.votes.add(voter);
-    if (!votes.has(state.id) || votes.size < state.majority || !this.mayCampaign) return;
+    this.candidacy?.votes.add(voter);
+    this.countVotes();
+  }
+
+  /** Figure 2, candidates: "If votes received from majority of servers: become leader". */
+  private countVotes(): boolean {
+    const { state } = this;
+    const votes = this.candidacy?.votes;
+    if (votes?.has(state.id) !== true || !this.mayCampaign || !this.areEnough(votes)) return false;
     state.trace({ kind: 'elected', term: state.term, votes: [...votes].sort((a, b) => a - b) });
+    this.survey?.resetPatience();
     this.roles.becomeLeader();
+    return true;
   }
 
   /** A request to `peer`, or its answer, was lost. */
   unreachable(peer: NodeId): void {
     this.candidacy?.unanswered.add(peer);
+    this.survey?.failed(peer);
   }
 
   /**

@@ -48,6 +48,11 @@ export class Follower {
     return this.incoming !== null;
   }
 
+  /** The commit index, or the end of a later snapshot that is about to be installed. */
+  get committedIndex(): number {
+    return Math.max(this.state.commitIndex, isComplete(this.incoming) ? this.incoming.last.index : 0);
+  }
+
   /** Figure 2, AppendEntries 1: "Reply false if term < currentTerm". The answer confirms no read. */
   refuseOutdated(outdated: LeaderRequest): void {
     const request = { ...outdated, readRound: 0 };

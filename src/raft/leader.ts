@@ -145,8 +145,8 @@ export class Leader {
     const index = Math.max(this.termStartIndex, this.conditionalCommitIndex);
     const progress = follower === undefined ? undefined : this.followers.get(follower);
     progress?.awaited();
-    // Until it has answered, a follower in memory may hold a log of another origin, in which the index means nothing.
-    if (progress !== undefined && progress.contactTicks === undefined && config.originOf !== undefined)
+    // Until it has answered, a follower in memory may hold another history, in which the index means nothing.
+    if (progress !== undefined && progress.contactTicks === undefined && config.isForgetful === true)
       draft.dropped.push({ request, reason: 'notLeader', leader: null });
     else if (follower !== undefined && this.isConfirmedBy(follower, confirmation))
       draft.readable.push({ request, index });
@@ -184,6 +184,14 @@ export class Leader {
     this.isBootstrapping = false;
     for (const progress of this.followers.values()) progress.startOver();
     this.contactAll();
+  }
+
+  /** A follower in memory does not know this leadership, and may have forgotten what it has acknowledged. */
+  handleRefusal(from: NodeId, reason: 'lineage' | 'history'): void {
+    const progress = this.followers.get(from);
+    progress?.startOver();
+    if (progress?.disputedRound === 0 && reason === 'history')
+      progress.disputedRound = this.reads.nextRound();
   }
 
   /** Any response of this term shows that the follower is alive and follows this leader, which confirms reads. */
@@ -328,6 +336,7 @@ export class Leader {
     this.sendAppends();
     this.advanceAcknowledged();
     this.releaseReads();
+    if (this.membership.history !== null) this.supersedeHistories();
   }
 
   private advanceCommit(): void {
@@ -378,10 +387,24 @@ export class Leader {
   private releaseReads(): void {
     const { state, reads } = this;
     if (!reads.isWaiting) return;
-    const echoed = [reads.round];
+    for (const read of reads.takeReady(this.confirmedRound, state.commitIndex))
+      state.draft.readable.push(read);
+  }
+
+  /** The newest read round that a majority has echoed. */
+  private get confirmedRound(): number {
+    const echoed = [this.reads.round];
     for (const { isVoter, ackedRound } of this.followers.values()) echoed.push(isVoter ? ackedRound : 0);
-    const ready = reads.takeReady(majorityReached(echoed, state.majority), state.commitIndex);
-    for (const read of ready) state.draft.readable.push(read);
+    return majorityReached(echoed, this.state.majority);
+  }
+
+  /** Rule M5. `hasQuorum` would not do, because a leader that was paused still believes that it has a majority. */
+  private supersedeHistories(): void {
+    for (const [peer, progress] of this.followers) {
+      if (progress.disputedRound === 0 || progress.disputedRound > this.confirmedRound) continue;
+      progress.disputedRound = 0;
+      this.sendHeartbeat(peer, progress, 0, true);
+    }
   }
 
   /**
@@ -512,7 +535,7 @@ export class Leader {
    * A heartbeat is sent alongside an append in flight. An append may take long: its entries are large, the link is
    * slow, or the follower's disk is. Meanwhile the leader must show that it is alive, and see that the follower is.
    */
-  private sendHeartbeat(to: NodeId, progress: Progress, conditionalCommit = 0): void {
+  private sendHeartbeat(to: NodeId, progress: Progress, conditionalCommit = 0, supersedes = false): void {
     const { state } = this;
     state.send({
       type: 'heartbeat',
@@ -521,6 +544,7 @@ export class Leader {
       term: state.term,
       commit: { term: state.log.termAt(state.commitIndex) ?? 0, index: state.commitIndex },
       ...(conditionalCommit > 0 ? { commitOnceStored: conditionalCommit } : {}),
+      ...(supersedes && { supersedes }),
       ...(to === this.successor
         ? { handOver: { term: state.log.lastTerm, index: state.log.lastIndex } }
         : {}),

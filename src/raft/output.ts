@@ -75,6 +75,8 @@ export type Input =
   | { readonly type: 'receive'; readonly message: Message }
   /** An append to `peer` got no response, or an invalid one. */
   | { readonly type: 'unreachable'; readonly peer: NodeId }
+  /** The same for a request for a pre-vote. */
+  | { readonly type: 'preVoteLost'; readonly peer: NodeId }
   /**
    * Proposals and reads that arrived together are sent together. `isDiskSlow`: a write takes longer here than a message
    * to another server; false by default.

@@ -48,6 +48,8 @@ export class Progress {
   /** Highest read rounds that the follower has echoed and has been sent. */
   ackedRound = 0;
   sentRound = 0;
+  /** Rule M5: the read round that began when the follower refused this leader's history; 0 if none is open. */
+  disputedRound = 0;
   /** Whether the follower counts towards a quorum. */
   isVoter = true;
   /** Whether the configuration names no directory for the follower, which is then sent only committed entries. */
@@ -210,6 +212,7 @@ export class Progress {
   answered(sequence: number): Pick<InFlight, 'lastIndex' | 'isPipelined'> | null {
     this.silentTicks = 0;
     this.hasAnswered = true;
+    this.disputedRound = 0;
     const inFlight = this.inFlight.find((each) => each.sequence === sequence);
     if (inFlight === undefined) return null;
     this.inFlight = this.inFlight.filter((each) => each.sequence > sequence);

@@ -132,13 +132,16 @@ export class Roles {
     this.candidacy = null;
     this.follower.forgetPartialSnapshot();
     membership.rollback.isRecognised = true;
+    membership.history?.lead();
     this.leader = new Leader(state, membership, state.log.lastIndex + 1);
     const bootstrap = membership.bootstrapConfiguration();
     if (bootstrap !== undefined) this.leader.append('configuration', JSON.stringify(bootstrap));
     const { lastIndex } = state.log;
     // The successor of a leader that failed during the bootstrap may have received the first entry alone.
     const isBootstrap = lastIndex === 1 && membership.isConfigured && state.snapshot === null;
-    const commands = state.config.openingCommands?.({ isBootstrap, isEmpty: lastIndex === 0 }) ?? [];
+    const lastCommand = state.log.entryAt(lastIndex)?.command;
+    const commands =
+      state.config.openingCommands?.({ isBootstrap, isEmpty: lastIndex === 0, lastCommand }) ?? [];
     for (const command of commands) this.leader.append('command', command);
     if (bootstrap === undefined && commands.length === 0) this.leader.append('noop', '');
   }

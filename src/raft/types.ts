@@ -47,7 +47,7 @@ export interface Identity {
    * configuration; a directory that joins a cluster with a configuration stores `learner`.
    */
   readonly standing: MemberStatus;
-  /** Release 0.9 needs this member and `founders`, which is empty except in old directories. */
+  /** The directory format includes this member and `founders`, which is empty except in old directories. */
   readonly isConfigured?: true;
   readonly founders: Readonly<Record<NodeId, string>>;
   /** Whether this directory has lost its voter slot, and must never be used again. */
@@ -74,9 +74,27 @@ export interface Sender extends Incarnation {
   readonly standing: MemberStatus;
   /** The highest feature level that the sender's release supports. */
   readonly level?: number;
-  /** In memory: the origin of the sender's log, and whether its first entry is still uncommitted. */
-  readonly origin?: number;
-  readonly isOriginOpen?: true;
+  /** In memory: the id of the leadership that the sender has, or has last followed; '' if there is none. */
+  readonly leadership?: string;
+}
+
+/** One leader's term in memory: a random id, and the first entry that the leader appended. */
+export interface Leadership extends EntryId {
+  readonly id: string;
+}
+
+/** The leaderships that have written a log in memory, oldest first; see inMemory/lineage.ts. */
+export type Lineage = readonly Leadership[];
+
+/** What a server in memory tells the others about its log; see inMemory/history.ts. */
+export interface LogSummary {
+  readonly lineage: Lineage;
+  readonly last: EntryId;
+  readonly commitIndex: number;
+  /** Whether it has caught up with a leader since its process started. */
+  readonly isCaughtUp: boolean;
+  /** For how long it has been free to vote: running, past its vote delay, and without a live leader. */
+  readonly readyTicks: number;
 }
 
 /**
@@ -130,6 +148,10 @@ interface Envelope {
    * entries, unless they are probes.
    */
   readonly met?: Incarnation;
+  /** In memory: in the messages of an election, and in a leader's requests until the logs are known to agree. */
+  readonly log?: LogSummary;
+  /** In a leader's request: a majority has confirmed this leader since the recipient refused its history (rule M5). */
+  readonly supersedes?: true;
 }
 
 /** `term` is the term the sender would campaign in, one above its own. */
@@ -284,14 +306,17 @@ export type FollowerResponse = AppendEntriesResponse | HeartbeatResponse | Insta
 /** A request from one server to another; it is answered by at most one response. */
 export type RequestMessage = PreVote | RequestVote | LeaderRequest;
 
-/** Why a server rejects a peer: a different peer list (`roster`), a different cluster id, or a divergent log. */
-export type RefusalReason = 'roster' | 'cluster' | 'history';
+/**
+ * Why a server rejects a peer: a different peer list (`roster`), a different cluster id, or a divergent log. With
+ * `lineage`, a server in memory asks for the lineage of a leader that it does not know.
+ */
+export type RefusalReason = 'roster' | 'cluster' | 'history' | 'lineage';
 
 /**
  * The reason for a peer mismatch as it is reported to the operator. The last two mean that only one of the two (this
  * server or the peer) runs without a data directory. On the wire both are sent as `cluster`.
  */
-export type MismatchReason = RefusalReason | 'selfDiskless' | 'peerDiskless';
+export type MismatchReason = Exclude<RefusalReason, 'lineage'> | 'selfDiskless' | 'peerDiskless';
 
 /** The response to a request from a server that does not belong to this cluster. It never changes a term. */
 interface Refusal extends Envelope {
@@ -303,14 +328,14 @@ export type ResponseMessage = Refusal | PreVoteResponse | RequestVoteResponse | 
 
 export type Message = RequestMessage | ResponseMessage;
 
-export function isRequest(message: Message): message is RequestMessage {
+export function isLeaderRequest(message: Message): message is LeaderRequest {
   return (
-    message.type === 'preVote' ||
-    message.type === 'requestVote' ||
-    message.type === 'appendEntries' ||
-    message.type === 'heartbeat' ||
-    message.type === 'installSnapshot'
+    message.type === 'appendEntries' || message.type === 'heartbeat' || message.type === 'installSnapshot'
   );
+}
+
+export function isRequest(message: Message): message is RequestMessage {
+  return isLeaderRequest(message) || message.type === 'preVote' || message.type === 'requestVote';
 }
 
 /**

@@ -4,9 +4,8 @@ import { expect } from 'chai';
 
 const root = join(import.meta.dirname, '..', '..');
 
-/** The replay of old entries and snapshots, the migration of LevelDB, and the forms of old entries and identities. */
-const READERS_OF_OLD_DATA =
-  /^src\/(?:server\/(?:stateMachine|upgrade\/leveldb|upgrade\/entryKinds)|raft\/types)\b/;
+/** The replay of old entries and snapshots, the migration of LevelDB, and the forms of old entries. */
+const READERS_OF_OLD_DATA = /^src\/server\/(?:stateMachine|upgrade\/leveldb|upgrade\/entryKinds)\b/;
 /** Backups are written in the form of a lower level. */
 const BACKUP_FORM = /import \{ BACKUP_LEVEL \} from '[./]+stateMachine\/features\.js'/;
 

@@ -50,8 +50,29 @@ describe('a cluster in memory whose majority is killed and restarted', function 
       await cluster.restore(survivor);
       for (const answer of await reads()) expect(answer).to.include('new');
       expect(await cluster.versions('f')).to.deep.equal([0, 0, 0]);
-      expect(cluster.stderr).to.include('this server has dropped its files and keys too');
+      expect(cluster.stderr).to.include('it has dropped its files and keys');
     });
+
+  it('has one answer, and tolerates a failure, after a write was lost with the leader', async () => {
+    cluster = await Cluster.start(3, { flags: quickElections });
+    const leader = await cluster.leader();
+    const [holder = -1, stale = -1] = cluster.others(leader);
+    await put(leader, 'one');
+    await reads();
+    await cluster.crash(stale);
+    await put(leader, 'two');
+    expect(await (await request(holder, 'GET')).text()).to.include('two');
+    await cluster.crash(holder);
+    await cluster.kill(leader);
+    await cluster.restart(leader);
+    await cluster.restore(stale);
+    await put(await cluster.leader(), 'three');
+
+    await cluster.restore(holder);
+    for (const answer of await reads()) expect(answer).to.include('three');
+    await cluster.crash(stale);
+    await put(holder, 'four');
+  });
 
   it('gives an old ETag no match', async () => {
     cluster = await Cluster.start(1, { flags: quickElections });

@@ -169,7 +169,8 @@ export class MembershipCluster {
       if (receiver !== undefined && group.includes(sender) && group.includes(receiver)) {
         if (isRequest(message)) this.askers.set(`${receiver.name} ${message.from}`, sender);
         receiver.step({ type: 'receive', message });
-      } else if (isRequest(message)) sender.step({ type: 'unreachable', peer: message.to });
+      } else if (message.type === 'preVote') sender.step({ type: 'preVoteLost', peer: message.to });
+      else if (isRequest(message)) sender.step({ type: 'unreachable', peer: message.to });
       else receiver?.step({ type: 'unreachable', peer: message.from });
     }
   }

@@ -76,9 +76,9 @@ export const elections: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'candidacy.votes.add(voter);',
+        find: 'this.candidacy?.votes.add(voter);',
         replace:
-          'candidacy.votes.add(voter !== state.id && candidacy.votes.has(voter) ? -candidacy.votes.size : voter);',
+          'this.candidacy?.votes.add(voter !== this.state.id && this.candidacy.votes.has(voter) ? -this.candidacy.votes.size : voter);',
       },
     ],
   },
@@ -390,6 +390,12 @@ export const elections: readonly Mutation[] = [
     id: 'f10',
     title: 'the failure of a request for a vote is not told to the core',
     source: 'our own',
-    edits: [{ file: 'src/driver/peers.ts', find: " || type === 'requestVote'", replace: '' }],
+    edits: [
+      {
+        file: 'src/driver/peers.ts',
+        find: "request.type !== 'heartbeat'",
+        replace: "request.type !== 'heartbeat' && request.type !== 'requestVote'",
+      },
+    ],
   },
 ];

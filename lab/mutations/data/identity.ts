@@ -3,13 +3,14 @@ import type { Mutation } from '../mutation.js';
 const core = 'src/raft/core.ts';
 const election = 'src/raft/election.ts';
 const follower = 'src/raft/follower.ts';
+const history = 'src/raft/inMemory/history.ts';
 const leader = 'src/raft/leader.ts';
 const membership = 'src/raft/membership/membership.ts';
 const oldDirectories = 'src/raft/membership/oldDirectories.ts';
-const origin = 'src/raft/membership/origin.ts';
 const rollback = 'src/raft/membership/rollback.ts';
 const roles = 'src/raft/roles.ts';
 const state = 'src/raft/state.ts';
+const survey = 'src/raft/inMemory/survey.ts';
 const ours = 'our own rules';
 
 /** Bugs in liveness under partial connectivity, and in the rules for which directories belong to a cluster. */
@@ -111,8 +112,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: '!votes.has(state.id) || votes.size < state.majority',
-        replace: 'votes.size + (votes.has(state.id) ? 0 : 1) < state.majority',
+        find: 'votes?.has(state.id) !== true ||',
+        replace: 'votes?.add(state.id) === undefined ||',
       },
     ],
   },
@@ -231,9 +232,9 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: core,
-        find: '    if (!this.acceptsOrigin(message) ||',
+        find: '    if (this.handlesRefusedHistory(message))',
         replace:
-          '    if (message.term > state.term && message.term <= state.term + TERM_JUMP_MAX && !isProspective(message)) this.roles.becomeFollower(message.term, null);\n    if (!this.acceptsOrigin(message) ||',
+          '    if (message.term > state.term && message.term <= state.term + TERM_JUMP_MAX && !isProspective(message)) this.roles.becomeFollower(message.term, null);\n    if (this.handlesRefusedHistory(message))',
       },
     ],
   },
@@ -525,46 +526,34 @@ export const identityMutations: readonly Mutation[] = [
   },
   {
     id: 'q68',
-    title: 'O1: an uncommitted origin outranks an earlier committed one',
+    title: 'M1: the vote of a restarted server is conclusive',
     source: ours,
-    edits: [
-      {
-        file: origin,
-        find: 'isOriginOpen === true ? 0 : origin',
-        replace: 'origin + Number(isOriginOpen === true)',
-      },
-    ],
+    edits: [{ file: survey, find: 'log.isCaughtUp && ', replace: '' }],
   },
   {
     id: 'q69',
-    title: 'O2: the earlier of two committed origins wins',
+    title: 'M2: of two histories the more up-to-date one wins, however few servers hold it',
     source: ours,
-    edits: [
-      {
-        file: origin,
-        find: "lead > 0 ? 'sender' : 'own'",
-        replace: "lead > 0 !== (rankOf(own) > 0 && rankOf(sender) > 0) ? 'sender' : 'own'",
-      },
-    ],
+    edits: [{ file: survey, find: 'lead === 0 ?', replace: 'lead > -Infinity ?' }],
   },
   {
     id: 'q70',
-    title: 'O3: a follower drops its log for a former leader',
+    title: 'M4: a follower keeps the entries of another leadership, and compares only terms',
     source: ours,
-    edits: [{ file: origin, find: 'isFromLeader && term >= state.term', replace: 'isFromLeader' }],
+    edits: [{ file: history, find: 'if (shared < state.log.lastIndex)', replace: 'if (shared < 0)' }],
   },
   {
     id: 'q71',
-    title: 'O3: a voter drops its log for a candidate',
+    title: 'M5: a server drops its state for any leader of another history',
     source: ours,
-    edits: [{ file: origin, find: 'isFromLeader && term >= state.term', replace: 'term >= state.term' }],
+    edits: [
+      { file: history, find: '(hasVoted || request.supersedes === true)', replace: '(hasVoted || true)' },
+    ],
   },
   {
     id: 'q72',
     title: 'a follower that has not answered gets a read index',
     source: ours,
-    edits: [
-      { file: leader, find: ' && config.originOf !== undefined', replace: ' && config.originOf === null' },
-    ],
+    edits: [{ file: leader, find: ' && config.isForgetful === true', replace: ' && false' }],
   },
 ];

@@ -46,7 +46,11 @@ export const readsAndClients: readonly Mutation[] = [
     title: 'a read is answered before a majority has',
     source: 'd-engine#381, hashicorp #603',
     edits: [
-      { file: 'src/raft/leader.ts', find: 'majorityReached(echoed, state.majority)', replace: 'reads.round' },
+      {
+        file: 'src/raft/leader.ts',
+        find: 'majorityReached(echoed, this.state.majority)',
+        replace: 'this.reads.round',
+      },
     ],
   },
   {

@@ -371,8 +371,8 @@ export const storageMutations: readonly Mutation[] = [
     'lv13',
     "every leader's raise of the level sets the budget of the history",
     levels,
-    'if (!isBootstrap)',
-    'if (isEmpty)',
+    'if (isBootstrap) return',
+    'if (!isEmpty) return',
   ),
   mutation(
     'lv14',

@@ -1,3 +1,4 @@
+import type { History } from '../inMemory/history.js';
 import type { Mutable, PeerMismatch } from '../output.js';
 import type { RaftState } from '../state.js';
 import {
@@ -18,7 +19,6 @@ import { Bootstrap, isBound, newIdentity } from './bootstrap.js';
 import { hasOtherList, haveSameClusterId } from './clusterCheck.js';
 import { memberOf, names, readConfiguration, type ConfigurationRecord } from './configuration.js';
 import { bindOldDirectory } from './oldDirectories.js';
-import { originOf } from './origin.js';
 import { RejectedPeers } from './rejectedPeers.js';
 import { RollbackDetection } from './rollback.js';
 import { StoredIdentity } from './storedIdentity.js';
@@ -68,11 +68,13 @@ export class Membership {
   /**
    * @param identity null for a new directory
    * @param generateId generates a new id on each call, for a cluster, a directory or an incarnation
+   * @param history null unless the servers are forgetful
    */
   constructor(
     private readonly state: RaftState,
     identity: Identity | null,
     private readonly generateId: () => string,
+    readonly history: History | null,
   ) {
     const { config } = state;
     const known = config.hasDirectory ? (identity ?? newIdentity(generateId())) : null;
@@ -169,12 +171,12 @@ export class Membership {
     return this.isVoter ? 'voter' : 'learner';
   }
 
-  /** The sender metadata for outgoing messages; undefined if there is no peer-list hash, directory or origin. */
+  /** The sender metadata for outgoing messages; undefined if there is no peer-list hash, directory or lineage. */
   get sender(): Sender | undefined {
     const { identity } = this;
     const { config, configuration } = this.state;
     const { roster, nameHash, level } = config;
-    if (identity === null && roster === '' && config.originOf === undefined) return undefined;
+    if (identity === null && roster === '' && this.history === null) return undefined;
     // An incarnation is announced only once it is durable: a server that lost it would appear to be rolled back.
     const { starts = 0, run = '' } = this.stored.durable ?? {};
     const standing = this.isWaiting ? 'learner' : (identity?.standing ?? 'voter');
@@ -187,7 +189,8 @@ export class Membership {
       run,
     };
     if (level !== undefined) sender.level = level;
-    if (identity === null) return Object.assign(sender, originOf(this.state));
+    if (this.history !== null) sender.leadership = this.history.leadership;
+    if (identity === null) return sender;
     sender.configuration = configuration.index;
     if (nameHash !== undefined) sender.nameHash = nameHash;
     if (configuration.isReconfigured === true) sender.isReconfigured = true;
@@ -240,6 +243,7 @@ export class Membership {
       return 'cluster';
     }
     if (message.type === 'refusal') {
+      if (message.reason === 'lineage') return message.reason;
       // A refusal may come from the cluster that this directory should join, or has joined since.
       if (message.reason === 'cluster' && sender !== undefined) {
         this.bind(from, sender);
@@ -295,6 +299,7 @@ export class Membership {
     if (hasQuorum && (request.type !== 'appendEntries' || request.entries.length === 0))
       this.rollback.isRecognised = true;
     if (request.type === 'appendEntries') this.rollback.learnFrom(request);
+    this.history?.follow(request);
   }
 
   /** Applies the configurations that were committed since the last call. */
@@ -355,7 +360,7 @@ export class Membership {
   }
 
   /** `unbound`: the sender has no cluster yet, and the refusal tells the sender which cluster to join. */
-  private reasonToRefuse(sender: Sender): RefusalReason | 'unbound' | null {
+  private reasonToRefuse(sender: Sender): 'roster' | 'cluster' | 'unbound' | null {
     const { identity, state } = this;
     const { nameHash } = state.config;
     const localClaim = {

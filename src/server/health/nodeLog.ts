@@ -66,7 +66,7 @@ export class NodeLog implements NodeListener {
   startedOver(lastApplied: number): void {
     this.log.warn(
       { lastApplied },
-      'a majority of the servers has restarted without --data-dir, and has begun a new log; this server has dropped its files and keys too',
+      'servers without --data-dir were restarted, and the cluster went on without writes that this server had; it has dropped its files and keys, and copies those of the leader',
     );
   }
 

@@ -1,3 +1,4 @@
+import { LINEAGE_MAX } from '../../raft/inMemory/lineage.js';
 import type { Mutable } from '../../raft/output.js';
 import type {
   AppendEntries,
@@ -10,6 +11,7 @@ import type {
   InstallSnapshot,
   InstallSnapshotResponse,
   Incarnation,
+  LogSummary,
   Message,
   RefusalReason,
   RequestMessage,
@@ -95,7 +97,7 @@ export function decodeResponse(text: string): ResponseMessage {
   }
 }
 
-const reasons: readonly RefusalReason[] = ['roster', 'cluster', 'history'];
+const reasons: readonly RefusalReason[] = ['roster', 'cluster', 'history', 'lineage'];
 
 function reasonOf(value: unknown): RefusalReason {
   const known = reasons.find((each) => each === value);
@@ -154,6 +156,8 @@ interface Address {
   readonly met?: Incarnation;
   readonly addressee?: string;
   readonly retired?: string;
+  readonly log?: LogSummary;
+  readonly supersedes?: true;
   readonly report?: PeerReport;
 }
 
@@ -171,7 +175,26 @@ function address(fields: Fields): Address {
   if (fields['met'] !== undefined) read.met = incarnationOf(fieldsOf(fields['met'], 'met'));
   if (fields['addressee'] !== undefined) read.addressee = idOf(fields, 'addressee');
   if (fields['retired'] !== undefined) read.retired = idOf(fields, 'retired');
+  if (fields['log'] !== undefined) read.log = logSummaryOf(fieldsOf(fields['log'], 'log'));
+  if (isSet(fields, 'supersedes')) read.supersedes = true;
   return Object.assign(read, report(fields));
+}
+
+function logSummaryOf(fields: Fields): LogSummary {
+  const { lineage } = fields;
+  if (!Array.isArray(lineage) || lineage.length > LINEAGE_MAX)
+    throw new MessageError('lineage is not a short list');
+  return {
+    lineage: lineage.map((item: unknown) => {
+      const first = termAndIndex(item, 'a leadership');
+      if (first.index === 0) throw new MessageError('a leadership begins at no entry');
+      return { id: idOf(fieldsOf(item, 'a leadership'), 'id'), ...first };
+    }),
+    last: entryId(fields, 'last'),
+    commitIndex: count(fields, 'commitIndex'),
+    isCaughtUp: flag(fields, 'isCaughtUp'),
+    readyTicks: count(fields, 'readyTicks'),
+  };
 }
 
 function idOf(fields: Fields, name: string): string {
@@ -245,8 +268,7 @@ function senderOf(value: unknown): Sender {
   const { directory, starts, run } = incarnationOf(fields);
   const sender: Mutable<Sender> = { roster, cluster, standing: known, directory, starts, run };
   if (fields['level'] !== undefined) sender.level = count(fields, 'level');
-  if (fields['origin'] !== undefined) sender.origin = count(fields, 'origin');
-  if (isSet(fields, 'isOriginOpen')) sender.isOriginOpen = true;
+  if (fields['leadership'] !== undefined) sender.leadership = idOf(fields, 'leadership');
   if (fields['configuration'] === undefined) return sender;
   sender.configuration = count(fields, 'configuration');
   if (fields['nameHash'] !== undefined) sender.nameHash = idOf(fields, 'nameHash');

@@ -18,7 +18,7 @@ import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
 import { BackupRecord } from './backupRecord.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
-import { generateOrigin, readOrigin } from './origin.js';
+import { generateFirstRevision } from './firstRevision.js';
 import { PeerPause } from './peerPause.js';
 import { ElectionLog } from '../../health/electionLog.js';
 import { LinkTimes } from './linkTimes.js';
@@ -276,7 +276,7 @@ function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: Se
     afterMs: options.levelAfter * 1000,
     silenceMs: SILENT_TIMEOUTS * options.electionMaxMs,
     nowMs: () => performance.now(),
-    firstRevision: raft.hasDirectory ? undefined : generateOrigin,
+    firstRevision: raft.hasDirectory ? undefined : generateFirstRevision,
     fenced: (peer, reason) => log.warn({ peer }, reason),
   });
 }
@@ -339,7 +339,7 @@ function raftConfig(
     roster: rosterOf(cluster, options.clusterName),
     ...(options.clusterName !== undefined && { nameHash: nameHashOf(options.clusterName) }),
     hasDirectory: options.dataDir !== undefined,
-    ...(options.dataDir === undefined && { originOf: (first) => readOrigin(stored.state, first) }),
+    isForgetful: options.dataDir === undefined,
     joins: options.join,
     heartbeatTicks: ticks(options.heartbeatMs),
     // Leader stickiness ends slightly before the minimum election timeout. The peers last heard from the leader at

@@ -107,7 +107,8 @@ export class MemoryStorage implements Storage {
     done(null, { hardState, identity, snapshot, base, entries: [...this.entries] });
   }
 
-  dropLog(): void {
+  clear(): void {
+    this.hardState = nothingStored.hardState;
     this.snapshot = null;
     this.base = nothingStored.base;
     this.entries.length = 0;

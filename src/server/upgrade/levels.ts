@@ -57,16 +57,18 @@ export class Levels {
    * effect. Only a new durable cluster keeps a history by default: elsewhere, users may rely on an overwritten secret
    * being gone, or may have chosen their own budget.
    */
-  readonly openingCommands = ({ isEmpty, isBootstrap }: OpenedLog): string[] => {
+  readonly openingCommands = ({ isEmpty, isBootstrap, lastCommand }: OpenedLog): string[] => {
     const { lowest: level } = this;
-    if (this.options.level.current >= level) return [];
-    const atLeast = isEmpty ? this.options.firstRevision?.() : undefined;
-    if (!isBootstrap)
-      return [encodeCommand({ type: 'raiseLevel', level, ...(atLeast !== undefined && { atLeast }) })];
-    return [
+    const bootstrap = [
       encodeCommand({ type: 'raiseLevel', level, historyBytes: HISTORY_BYTES }),
       encodeCommand({ type: 'keepHistory', files_for_ms: FILES_FOR_MS }),
     ];
+    // The first leader may have failed between these two entries.
+    if (lastCommand === bootstrap[0]) return bootstrap.slice(1);
+    if (this.options.level.current >= level) return [];
+    if (isBootstrap) return bootstrap;
+    const atLeast = isEmpty ? this.options.firstRevision?.() : undefined;
+    return [encodeCommand({ type: 'raiseLevel', level, ...(atLeast !== undefined && { atLeast }) })];
   };
 
   /** The peers whose messages are refused, because their release lacks the cluster's feature level. */

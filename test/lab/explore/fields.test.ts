@@ -65,7 +65,8 @@ describe('model checker: the fields of a state', () => {
     const listed = Object.entries(treatments).flatMap(([type, table]) =>
       Object.keys(table).map((name) => `${type}.${name}`),
     );
-    expect([...walked.fields].sort()).to.deep.equal(listed.sort());
+    const inMemory = walk({ start: 'leader', forgetful: true, kills: 0, wipes: 1 });
+    expect([...new Set([...walked.fields, ...inMemory.fields])].sort()).to.deep.equal(listed.sort());
   });
 
   it('shares no object between a core and its copy that a step changes', () => {

@@ -4,7 +4,7 @@ import { RaftNode } from '../../../src/driver/raftNode.js';
 import type { Transport } from '../../../src/driver/transport.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { LEVEL } from '../../../src/protocol/levels.js';
-import { HISTORY_BYTES } from '../../../src/protocol/history.js';
+import { FILES_FOR_MS, HISTORY_BYTES } from '../../../src/protocol/history.js';
 import type { KeyRecord } from '../../../src/protocol/records.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { Sender } from '../../../src/raft/types.js';
@@ -140,6 +140,18 @@ describe('the first entry of a term', () => {
     const leader = await Leader.elected({ hasDirectory: true, storage: await Leader.diskOf({ lowest: 0 }) });
     expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'history', 'lease']);
     expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
+  });
+
+  it('gives it its retention time if the first leader has stored only the configuration and the level', async () => {
+    const storage = await Leader.diskOf({});
+    const unchanged = { number: 0, hardState: null, identity: null, snapshot: null, compactTo: null };
+    storage.persist(
+      { ...unchanged, truncateFrom: 3, appended: [], last: { term: 1, index: 2 } },
+      () => undefined,
+    );
+    const leader = await Leader.elected({ hasDirectory: true, storage });
+    expect((await leader.outcomeOf(grant))[1].slice(1)).to.deep.equal(['level 6', 'history', 'lease']);
+    expect(leader.state.files.history.retention.forMs).to.equal(FILES_FOR_MS);
   });
 
   it('follows the entries of a lower level, and gives an upgraded cluster no history', async () => {
