@@ -6,6 +6,7 @@ import {
   type AttributeLines,
 } from '../protocol/attributeLines.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { siblingProblem } from '../protocol/prefixes.js';
 import { attributesEntryOf, isAttributesEntry, isOutside, directoryOf } from '../protocol/treeNames.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import { PRIVATE_DIRECTORY, PRIVATE_FILE } from '../server/storage/fileSystem.js';
@@ -47,6 +48,8 @@ export async function extractBackup(
   const { files, foreign } = remoteMapOf(state.files.list());
   const isSelected = (name: string): boolean => name.startsWith(prefix) && !isAttributesEntry(name);
   const remote = new Map([...files].filter(([name, { content }]) => content !== null && isSelected(name)));
+  const problem = siblingProblem(prefix, remote.keys());
+  if (problem !== undefined) throw new BackupError('usage', problem);
   const { trees, refused } = checkNames({ remote, local: new Map(), base: new Map() }, 'tree');
   const skipped: LeftFile[] = [
     ...refused,

@@ -81,6 +81,12 @@ describe('extracting a backup', () => {
     expect(String(await rejection(extract()))).to.include('is not a directory');
   });
 
+  it('refuses a prefix that covers both a folder and a sibling', async () => {
+    await server.write('photos-private/c.jpg', 'secret');
+    expect(String(await rejection(extract('photos')))).to.include('also covers "photos-private/c.jpg"');
+    expect(existsSync(to)).to.equal(false);
+  });
+
   it('says so when the name is that of a key', async () => {
     for (const key of ['config/mode', 'config/port']) server.apply(encodePut(key, 1));
     expect(String(await rejection(extract('config/mode')))).to.include('that is a key');
