@@ -11,7 +11,7 @@ import {
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { runScriptInProcess } from './shell.js';
+import { runScript, runScriptInProcess } from './shell.js';
 
 describe('commands with a token that is limited to a prefix', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -48,14 +48,17 @@ describe('commands with a token that is limited to a prefix', function () {
     expect(stdout, stderr).to.match(/secret\n$/);
   });
 
-  it('put a private file although they do not cover the attributes of its folder', async () => {
+  it('put a private file only on request if they do not cover the attributes of its folder', async () => {
     const options = { ...as(reporter), cwd: temporaryFolder() };
-    const stored = await runScriptInProcess(
-      'umask 077; echo done >report.txt; surfstore put report.txt && surfstore cat report.txt',
+    const first = await runScriptInProcess(
+      'umask 077; echo done >report.txt; surfstore put report.txt',
       options,
     );
+    expect(first.stderr).to.include('the token does not cover the folder').and.not.include('403');
+    expect((await runScriptInProcess('surfstore cat report.txt', options)).status).to.equal(1);
+    const advice = /run: (.*)/.exec(first.stderr)?.[1] ?? expect.fail(first.stderr);
+    const stored = await runScript(`${advice} && surfstore cat report.txt`, options);
     expect(stored.stdout, stored.stderr).to.match(/\ndone\n$/);
-    expect(stored.stderr).to.include('without its private permissions');
     const refused = await runScriptInProcess('surfstore put report.txt other.txt', options);
     expect(refused.status).to.equal(1);
     expect(refused.stderr).to.include('other.txt').and.not.include('.surfattributes');

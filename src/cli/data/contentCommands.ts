@@ -1,6 +1,6 @@
 // Commands for the content of one file: put, cat and rm.
 import { fstatSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { devNull } from 'node:os';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
@@ -20,7 +20,6 @@ import {
   withClientOf,
   type ClientFlags,
   UsageError,
-  warn,
 } from '../shared/command.js';
 import { keepPrivate } from './privateFile.js';
 import { carried } from './clientCommands.js';
@@ -39,6 +38,8 @@ interface Source {
   /** That of a regular file. */
   readonly path?: string;
   readonly chunks: AsyncIterable<Buffer>;
+  /** A regular file. A pipe is not closed, because that would wait for its writer. */
+  readonly file?: FileHandle;
   /** 0 if unknown, as for a pipe. */
   readonly size: number;
   /** The permissions of a regular file. */
@@ -56,7 +57,12 @@ export function contentCommands(program: Command): void {
       if (path === '-' && given === undefined)
         throw new UsageError('stdin has no name: give the name to store it under after the -');
       const source = { ...(await sourceAt(path)), ...(flags.allowEmpty === true && { mayBeEmpty: true }) };
-      await withContents(config, flags, (contents) => put(contents, given ?? basename(path), source));
+      try {
+        await withContents(config, flags, (contents) => put(contents, given ?? basename(path), source));
+      } finally {
+        // A refusal leaves the file unread, and so open.
+        await source.file?.close();
+      }
     });
   clientCommand(program, 'cat', 'print the content of a file, verified against its hashes')
     .argument('<name>', 'file name', fileName)
@@ -116,7 +122,7 @@ async function sourceAt(path: string): Promise<Source> {
   const status = await file.stat();
   const { size, mode } = status;
   if (status.isFile())
-    return { chunks: file.createReadStream(), size, path, mode: mode & 0o777, mayBeEmpty: true };
+    return { chunks: file.createReadStream(), file, size, path, mode: mode & 0o777, mayBeEmpty: true };
   if (!status.isDirectory()) return { chunks: file.createReadStream(), size, mayBeEmpty: path === devNull };
   await file.close();
   throw new UsageError(`${path} is a directory: use sync to store a whole folder`);
@@ -128,7 +134,7 @@ async function put(contents: FileContents, name: string, source: Source): Promis
     throw new UsageError(`a file can have at most ${FILE_BYTES_MAX} bytes: split it`);
   const tooLong = (bytesMax: number): string =>
     `at most ${bytesMax} bytes can be read from a pipe: store a file`;
-  const warning = mode === undefined ? undefined : await keepPrivate(contents, name, mode, source.path);
+  if (mode !== undefined) await keepPrivate(contents, name, mode, source.path);
   let bytes = 0;
   const version = await withProgress('storing', 'bytes', (progress) => {
     async function* blocks(): AsyncIterable<Buffer> {
@@ -145,7 +151,6 @@ async function put(contents: FileContents, name: string, source: Source): Promis
     return contents.write(name, blocks());
   });
   print(`stored ${terminalText(name)}: version ${version}, ${counted(bytes, 'byte')}`);
-  if (warning !== undefined) warn(warning);
 }
 
 async function* readInput(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {

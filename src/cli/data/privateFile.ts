@@ -2,6 +2,7 @@ import { ClientError } from '../../client/index.js';
 import { pathWord } from '../../config/advice.js';
 import { encodeEntry, isPrivate, parseLines } from '../../protocol/attributeLines.js';
 import { attributesEntryOf, directoryOf, isOutside, problemOfName } from '../../protocol/treeNames.js';
+import { messageOf } from '../../util/errors.js';
 import { retyped } from '../shared/advice.js';
 import { CommandError, EXIT } from '../shared/command.js';
 import type { FileContents } from '../shared/fileContents.js';
@@ -11,32 +12,33 @@ import type { FileContents } from '../shared/fileContents.js';
  * file without them. The line has no time, which tells sync to keep it while the store lacks the file.
  *
  * @param path of the local file, if it is known
- * @returns a warning if the token covers no attributes there. The file then has no line, as after `mv` with that token.
+ * @throws CommandError if they cannot be recorded, because synced folders would let other users read the file
  */
 export async function keepPrivate(
   contents: FileContents,
   name: string,
   mode: number,
   path?: string,
-): Promise<string | undefined> {
-  if (!isPrivate(name, mode) || isOutside(name, 'tree') || problemOfName(name, 'tree') !== undefined)
-    return undefined;
+): Promise<void> {
+  if (!isPrivate(name, mode) || isOutside(name, 'tree') || problemOfName(name, 'tree') !== undefined) return;
   const directory = directoryOf(name);
   try {
     await contents.edit(attributesEntryOf(directory), (bytes) => {
       const { lines, ignored } = parseLines(bytes.toString(), directory);
       return encodeEntry({ lines: new Map([...lines, [name, { mode }]]), ignored });
     });
-    return undefined;
   } catch (error) {
-    if (error instanceof ClientError && error.code === 'denied')
-      return `warning: the file is stored without its private permissions, because the token cannot write ${JSON.stringify(attributesEntryOf(directory))}; synced folders may let other users read it`;
+    const isDenied = error instanceof ClientError && error.code === 'denied';
     const isRefusal =
+      isDenied ||
       (error instanceof ClientError && error.code === 'refused') ||
       (error instanceof CommandError && error.exitCode === EXIT.failure);
     if (!isRefusal) throw error;
+    const reason = isDenied
+      ? `the token does not cover the folder of ${JSON.stringify(name)}`
+      : messageOf(error);
     throw new CommandError(
-      `the file is private, and its permissions cannot be stored (${error.message}); to store it without them, run: cat ${path === undefined ? 'FILE' : pathWord(path)} | ${retyped({ '--allow-empty': false }, ['-', name])}`,
+      `the file is private, and its permissions cannot be stored (${reason}), so synced folders would let other users read it; to store it without them, run: cat ${path === undefined ? 'FILE' : pathWord(path)} | ${retyped({ '--allow-empty': false }, ['-', name])}`,
     );
   }
 }

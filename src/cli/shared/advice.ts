@@ -13,7 +13,7 @@ import { pathOf } from './commandPath.js';
 const PIPE = /^\/(?:dev\/(?:fd\/|stdin$)|proc\/self\/fd\/)/;
 
 /** Flags by their long names. `true` gives a flag without a value, and `false` or `undefined` leaves it out. */
-export type AdviceFlags = Readonly<Record<`--${string}`, string | boolean | undefined>>;
+type AdviceFlags = Readonly<Record<`--${string}`, string | boolean | undefined>>;
 
 type TypedFlag = readonly [name: string, value: AdviceFlags[`--${string}`]];
 

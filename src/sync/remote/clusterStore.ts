@@ -354,11 +354,11 @@ function isTooLarge(error: unknown): error is ClientError {
   );
 }
 
-/** A rejection handler that rethrows all other errors. */
 function hasCode(code: ClientError['code']): (error: unknown) => boolean {
   return (error) => error instanceof ClientError && error.code === code;
 }
 
+/** A rejection handler that rethrows all other errors. */
 function undefinedIf(isExpected: (error: unknown) => boolean): (error: unknown) => undefined {
   return (error) => {
     if (!isExpected(error)) throw error;
