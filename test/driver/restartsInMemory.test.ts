@@ -3,6 +3,7 @@ import { Prng } from '../../lab/kit/prng.js';
 import { runInMemory } from '../../lab/sim/inMemory/memoryRun.js';
 import { MemoryWorld } from '../../lab/sim/inMemory/memoryWorld.js';
 import type { MemoryServer } from '../../lab/sim/inMemory/memoryServer.js';
+import { majorityOf } from '../../src/raft/config.js';
 import { LINEAGE_MAX } from '../../src/raft/inMemory/lineage.js';
 
 /** Thrown if chance has led to another situation than the one that a story is about. */
@@ -202,6 +203,22 @@ describe('servers in memory', function () {
     expect(cluster.leader()).not.to.equal(holder);
   });
 
+  story('elect a leader in time beside a silent server, also after a split vote', 3, (cluster) => {
+    cluster.restart(...cluster.all);
+    cluster.all[1].process?.host.pause();
+    cluster.wait(1_500);
+    for (const { process } of cluster.up) process?.node.campaign();
+    cluster.wait(600);
+    expect(cluster.up.map(({ process }) => process?.node.status.core.role)).to.deep.equal([
+      'candidate',
+      'candidate',
+    ]);
+    expect(
+      cluster.within(1_300, () => cluster.up.every(({ process }) => process?.node.status.core.term === 2)),
+    ).to.equal(true);
+    cluster.leader();
+  });
+
   story('wait for no server that is crashed or down', 5, (cluster) => {
     const [crashed, , ...three] = cluster.all;
     if (crashed === undefined) expect.fail();
@@ -232,6 +249,34 @@ describe('servers in memory', function () {
     },
     2,
   );
+
+  for (let size = 1; size <= 10; size += 1)
+    for (const way of ['crashes', 'kills'])
+      story(
+        `pass the strawman with ${way} in a cluster of ${size}`,
+        size,
+        (cluster) => {
+          const majority = majorityOf(size);
+          const hasLeader = (): boolean => cluster.up.some(({ process }) => process?.node.isLeader);
+          const leaders = new Set<MemoryServer>();
+          for (const server of cluster.all) {
+            server.start();
+            if (cluster.up.length < majority) expect(cluster.within(3_000, hasLeader)).to.equal(false);
+            else leaders.add(cluster.write('one'));
+          }
+          expect(leaders.size).to.equal(1);
+          while (cluster.up.length >= majority) {
+            const leader = cluster.write('one');
+            if (way === 'kills') leader.kill();
+            else crash(leader);
+          }
+          expect(cluster.within(3_000, hasLeader)).to.equal(false);
+          cluster.restart(...cluster.all.filter(({ process }) => process === undefined));
+          restore(...cluster.all);
+          cluster.expectEverywhere(...(size === 1 && way === 'kills' ? [] : ['one']));
+        },
+        3,
+      );
 
   it('keep their promises under random kills, hooks and cuts', () => {
     for (let seed = 1; seed <= 40; seed += 1)

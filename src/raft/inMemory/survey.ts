@@ -21,8 +21,9 @@ export class Survey {
   beginRound(): void {
     if (!this.hasYieldedInRound) this.yieldingSince = null;
     this.hasYieldedInRound = false;
-    this.answers.clear();
-    this.conclusive.clear();
+    // After a split vote the election goes on. Candidates that waited for the same silent server would split it again.
+    if (this.state.role !== 'candidate') this.answers.clear();
+    this.askAgain();
   }
 
   /** Call before asking for votes: logs may have grown since the pre-votes. No server is waited for twice. */
