@@ -13,4 +13,14 @@ describe(`a cluster of ${LAST_RELEASE}`, function () {
     expect(faults).to.deep.equal({ 'mixed-releases': 1 });
     expect(workloads['appends']?.['acknowledged']).to.be.above(0);
   });
+
+  it('does so in memory too', async () => {
+    const run = {
+      ...scenarios['upgrade'].run,
+      workloads: ['appends', 'files'],
+      inMemory: true,
+      clients: 2,
+    } as const;
+    expect((await runPlan(run)).faults).to.deep.equal({ upgrade: 2 });
+  });
 });

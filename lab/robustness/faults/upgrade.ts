@@ -13,7 +13,8 @@ export const lastReleaseMain = join(root, 'test', 'compat', LAST_RELEASE, 'surfs
 export const upgrade: Fault = {
   prepare(bed) {
     beginWithOlderRelease(bed);
-    return needsDisks(bed);
+    // A single server in memory would lose its data.
+    return bed.minority > 0 ? undefined : needsDisks(bed);
   },
   async inject({ bed, operator, turn, say }) {
     const main = turn % 2 === 0 ? bed.plan.main : olderRelease(bed.plan);
