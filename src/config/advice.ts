@@ -7,6 +7,7 @@ const COMMAND =
   /(?<!\S)surfstore (health|status|init(?! is)|rm|backup retire|history (?:keep|compact)|blocks (?:verify|gc)|member (?:list|add|remove|move))(?=[.,;:)]?(?:\s|$))/;
 const QUOTED_OR_COMMAND = new RegExp(`${QUOTED.source}|${COMMAND.source}`, 'g');
 const HAS_TIMEOUT = /^(?:rm|history|member|blocks verify)/;
+const BEGINS_WITH_ADDRESSES = /^ \S+:\d+'? /;
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
 
 /** How the reader of a message reaches the cluster. */
@@ -26,6 +27,7 @@ export function completeCommands(text: string, { word, isFile, timeout = '' }: C
   return text.replaceAll(QUOTED_OR_COMMAND, (found, name: string | undefined, at: number) => {
     const rest = text.slice(at + found.length);
     if (name === undefined || `${rest} `.startsWith(` ${word} `)) return found;
+    if (name === 'member list' && BEGINS_WITH_ADDRESSES.test(rest)) return found;
     // These two commands take the new address from the file.
     const cluster = !isFile && /add|\bmove/.test(name) ? 'CLUSTER_FILE' : word;
     const lacksId = /^member (?!list)/.test(name) && !/^ \d/.test(rest);

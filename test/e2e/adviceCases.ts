@@ -1,9 +1,23 @@
-// The messages that recommend a command. In the scripts, `$NAMED` is the cluster file of the named cluster.
+// The messages that recommend a command. In the scripts, `$NAMED` is the cluster file of the named cluster, and
+// `$NAMED_DATA` the data directory of its server 0.
+import type { Cluster } from '../../lab/cluster/cluster.js';
+import {
+  LOST_HASH,
+  startCluster,
+  startJoining,
+  startSplit,
+  startWithDamagedBucket,
+  startWithoutFirst,
+  startWithShortFiles,
+  startWithStaleBackup,
+} from './adviceClusters.js';
 
 export interface AdviceCase {
   readonly title: string;
-  /** Words from the line of the source that has the command. */
-  readonly source?: string;
+  /** Words from each line of the source that has a command. */
+  readonly source?: string | readonly string[];
+  /** Starts the named cluster. @default a cluster of one server, which the cases share */
+  readonly start?: () => Promise<Cluster>;
   /** Runs first, and must succeed. */
   readonly before?: string;
   /** Prints the advice. */
@@ -24,7 +38,7 @@ const AFTER_RUN = /run: (.*)/;
 /** Prints the present revision. */
 const revision = 'surfstore kv set "$NAMED" mark x --ttl 1h';
 /** Stores an update whose block is on no server. */
-const withoutBlock = (name: string): string => `surfstore update "$NAMED" ${name} 1 ${'0a'.repeat(32)}`;
+const withoutBlock = (name: string): string => `surfstore update "$NAMED" ${name} 1 ${LOST_HASH}`;
 /** A copy of the cluster file with a second server, which never starts. */
 const largerFile = `sed 's/^M: 1/M: 2/' "$NAMED" >larger; echo "metadata1: localhost:$FREE_PORT" >>larger`;
 const freeCluster = `printf 'M: 1\\nmetadata0: localhost:%s\\n' $FREE_PORT >free`;
@@ -42,6 +56,30 @@ const conversion = (title: string, encoding: string): AdviceCase => ({
   check: `surfstore kv import "$NAMED" .env.utf8 --format env --prefix ${encoding}/; surfstore kv get "$NAMED" ${encoding}/CITY`,
   output: /"Köln"/,
 });
+/** Waits until a command prints these words. */
+const untilPrinted = (command: string, words: string): string =>
+  `until ${command} 2>&1 | grep -q '${words}'; do :; done`;
+/** The store has room for the old value of `half/a`, but not for that of `half/b` as well. */
+const halfwayRevert = {
+  start: () => startCluster(1, { flags: ['--state-bytes-max', '100000'] }),
+  before: `surfstore history keep "$NAMED" --keys 1MiB; old=$(printf %035000d 7)
+           for k in a b; do surfstore kv set "$NAMED" half/$k x$old; done; ${revision} >to
+           for k in a b; do surfstore kv set "$NAMED" half/$k new; done; surfstore kv set "$NAMED" filler x$old`,
+  typed: 'surfstore revert "$NAMED" half/ --prefix --keys --to $(cat to)',
+  status: 1,
+};
+/** Server 1 is a learner that never starts, and that the file of server 0 does not list. */
+const absentLearner = {
+  before: `${largerFile}; ! surfstore member add larger 1 --wait 1ms`,
+  typed: 'surfstore health "$NAMED"',
+  status: 1,
+};
+/** For advice that runs `blocks verify`, which passes on the default cluster. */
+const findsLostBlock = {
+  paste: (advice: string) => `! ${advice}`,
+  check: '',
+  output: /lost: 1 blocks of "lost"/,
+};
 
 export const ADVICE_CASES: readonly AdviceCase[] = [
   {
@@ -359,5 +397,213 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     paste: (advice) => `openssl() { command openssl "$@" -passin pass:secret; }; ${advice}`,
     check: "head -n 1 'my tls/tls.key'",
     output: /^-----BEGIN PRIVATE KEY/,
+  },
+  {
+    title: 'a revert that fails halfway, to continue',
+    source: 'the revert is incomplete',
+    ...halfwayRevert,
+    advice: /to continue, run: (.*)/,
+    paste: (advice) => `surfstore kv delete "$NAMED" filler; ${advice}`,
+    check: 'for k in a b; do surfstore kv get "$NAMED" half/$k | tail -c 4; done',
+    output: /07"\n07"\n$/,
+  },
+  {
+    title: 'a revert that fails halfway, to undo',
+    source: 'to undo the changes that are listed above',
+    ...halfwayRevert,
+    advice: /listed above, run: (.*)/,
+    check: 'for k in a b; do surfstore kv get "$NAMED" half/$k; done',
+    output: /"new"\n"new"\n$/,
+  },
+  {
+    title: 'a low limit of open files, in a new shell',
+    source: 'ulimit -n ${',
+    typed: 'ulimit -n 64; "${main[@]}" kv set "$NAMED" limit raised',
+    status: 1,
+    advice: /`(.*)`/,
+    check: '"${main[@]}" kv set "$NAMED" limit raised; surfstore kv get "$NAMED" limit',
+    output: /"raised"\n$/,
+  },
+  {
+    title: 'a server without tokens that other machines could reach',
+    source: 'To let everybody read and write on purpose',
+    before: freeCluster,
+    // The folder of --tls is missing, so this server would not listen even without the refusal.
+    typed: 'surfstore server free 0 --in-memory --bind 0.0.0.0 --tls missing',
+    status: 2,
+    advice: /on purpose, run (.*), and add --tokens open\.tokens/,
+    check: 'cat open.tokens',
+    output: /^peer \*\n$/,
+  },
+  {
+    title: 'the start of a server with the file of another cluster',
+    source: 'or the one that surfstore member list',
+    start: startWithoutFirst,
+    typed: 'surfstore server "$SURFSTORE_CLUSTER" 0 --data-dir "$NAMED_DATA"',
+    status: 2,
+    advice: /the one that (.*) prints/,
+    paste: (advice) => `${advice} >members`,
+    check: 'diff members "$NAMED" && echo same',
+    output: /^same\n$/,
+  },
+  {
+    title: 'init of servers that belong to two clusters',
+    source: '${split.problem}: see',
+    start: startSplit,
+    typed: 'surfstore init "$NAMED"',
+    status: 2,
+    advice: /see (.*)/,
+    paste: (advice) => `! ${advice}`,
+    check: '',
+    output: /^not judged: the servers belong to 2 clusters/,
+  },
+  {
+    title: 'health of servers that belong to two clusters',
+    source: 'those that are not members with',
+    start: startSplit,
+    before: 'cp "$NAMED" split',
+    typed: 'surfstore health split',
+    status: 2,
+    advice: /not members with (.*)/,
+    // A new server takes the place of the stray one.
+    paste: (advice) => `sed -i '$s/localhost:.*/localhost:'$FREE_PORT/ split
+      ${inBackground('surfstore server split 1 --join --data-dir new')}; ${advice.replace(/ID$/, '1')}`,
+    check: '',
+    output: /the voters are servers 0 and 1/,
+  },
+  {
+    title: 'health of servers that all wait with --join',
+    source: 'all servers wait with --join',
+    start: startJoining,
+    typed: 'surfstore health "$NAMED"',
+    status: 3,
+    advice: /for a new cluster, run ([^;]*)/,
+    check: 'surfstore health "$NAMED" --wait 60s',
+    output: /^bootstrapped.*\nhealthy/,
+  },
+  {
+    title: 'status of a server that waits with --join',
+    source: 'health says what to do',
+    start: startJoining,
+    typed: 'surfstore status "$NAMED"',
+    status: 3,
+    advice: /: (surfstore .*) says what to do/,
+    paste: (advice) => `! ${advice}`,
+    check: '',
+    output: /all servers wait with --join/,
+  },
+  {
+    title: 'health with a learner that does not start',
+    source: 'should not join, use',
+    ...absentLearner,
+    advice: /should not join, use ([^;\n]*)/,
+    check: 'surfstore health "$NAMED" --wait 60s',
+    output: /server 1 was removed.*\nhealthy/s,
+  },
+  {
+    title: 'health with a member that the file of a server does not list',
+    source: 'write the file that surfstore member list',
+    ...absentLearner,
+    advice: /write the file that (.*) prints/,
+    check: 'surfstore member remove "$NAMED" 1 >&2',
+    output: /^M: 2\nmetadata0: .*\nmetadata1: .*\n$/,
+  },
+  {
+    title: 'status with a learner',
+    source: 'member list says why',
+    ...absentLearner,
+    typed: 'surfstore status "$NAMED"',
+    status: 0,
+    advice: /if that lasts, (.*) says why/,
+    check: 'surfstore member remove "$NAMED" 1 >&2',
+    output: / 1 .* learner/,
+  },
+  {
+    title: 'member remove that finds a block on no member',
+    source: 'found some blocks that files need on no member',
+    start: startCluster,
+    before: `${withoutBlock('lost')}; ${absentLearner.before}`,
+    typed: 'surfstore member remove "$NAMED" 1',
+    status: 0,
+    advice: /on no member: (.*) names the files/,
+    ...findsLostBlock,
+  },
+  {
+    title: 'member remove, before the directory is discarded',
+    source: 'only after this command has passed',
+    start: startCluster,
+    before: `${withoutBlock('lost')}; ${absentLearner.before}`,
+    typed: 'surfstore member remove "$NAMED" 1',
+    status: 0,
+    advice: /has passed: (.*)/,
+    ...findsLostBlock,
+  },
+  {
+    title: 'health with a block that is missing',
+    source: 'blocks that files need are missing on',
+    start: startCluster,
+    before: `${withoutBlock('lost')}; ${absentLearner.before}; surfstore member remove "$NAMED" 1`,
+    typed: 'surfstore health "$NAMED" --wait 60s',
+    status: 0,
+    advice: /are missing on .*: run (.*)/,
+    ...findsLostBlock,
+  },
+  {
+    title: 'health with a full block store',
+    source: ['give it more room, or delete files', 'first run: surfstore history compact'],
+    start: () => startCluster(1, { flags: ['--block-store-bytes-max', '6000'] }),
+    before: `printf %04000d 1 >old; printf %04000d 2 >new; surfstore put "$NAMED" old; ! surfstore put "$NAMED" new
+             ${untilPrinted('surfstore health "$NAMED"', 'it is full')}`,
+    typed: 'surfstore health "$NAMED"',
+    status: 1,
+    advice: /delete files and run (.*)/,
+    paste: (
+      advice,
+    ) => `surfstore rm "$NAMED" old; find "$NAMED_DATA/blocks" -type f -exec touch -t 200001010000 {} +
+      ${advice.replace(/(.*), which spares.*first run: (.*)/, '$2; $1')}`,
+    check: 'surfstore put "$NAMED" new',
+    output: /stored new/,
+  },
+  {
+    title: 'blocks gc that finds a damaged block in the bucket',
+    source: 'is damaged, and a file needs it',
+    start: startWithDamagedBucket,
+    before: withoutBlock('lost'),
+    typed: 'surfstore blocks gc "$NAMED"',
+    status: 1,
+    advice: /a file needs it: run (.*)/,
+    ...findsLostBlock,
+  },
+  {
+    title: 'member list of a member whose address is not known',
+    source: 'knows no address of server',
+    start: startWithShortFiles,
+    typed: 'surfstore member list "$NAMED" --file',
+    status: 1,
+    advice: /give it one with (.*)/,
+    check: 'surfstore member list "$NAMED" --file | diff - "$NAMED"',
+    output: /server 2 has the address/,
+  },
+  {
+    title: 'health with a backup that has stopped',
+    source: 'if you have stopped it for good',
+    start: startWithStaleBackup,
+    typed: 'surfstore health "$NAMED" --wait 60s',
+    status: 0,
+    advice: /for good, run (.*)/,
+    check: 'surfstore health "$NAMED"',
+    output: /\nhealthy.*\n$/,
+  },
+  {
+    title: 'health with a server that was moved to a wrong address',
+    source: 'into the cluster file, and run surfstore member move',
+    start: () => startCluster(3),
+    before: `sed '$s/localhost:.*/localhost:'$FREE_PORT/ "$NAMED" >moved; surfstore member move moved 2
+             ${untilPrinted('surfstore health "$NAMED"', 'its recorded address')}`,
+    typed: 'surfstore health "$NAMED" --wait 60s',
+    status: 0,
+    advice: /into the cluster file, and run (.*)/,
+    check: 'surfstore member list "$NAMED" --file | diff - "$NAMED"',
+    output: /server 2 has the address/,
   },
 ];

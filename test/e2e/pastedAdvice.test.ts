@@ -1,8 +1,9 @@
 import { expect } from 'chai';
-import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { type Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { ADVICE_CASES } from './adviceCases.js';
+import { startCluster } from './adviceClusters.js';
 import { runScriptInProcess } from './shell.js';
 
 describe('advice that is pasted into a shell whose default cluster is another', function () {
@@ -13,8 +14,7 @@ describe('advice that is pasted into a shell whose default cluster is another', 
   let otherClient: MetadataClient;
 
   before(async () => {
-    const start = (): Promise<Cluster> => Cluster.start(1, { durable: true, inProcess: true });
-    [named, other] = await Promise.all([start(), start()]);
+    [named, other] = await Promise.all([startCluster(), startCluster()]);
     namedClient = named.connect(MetadataClient);
     otherClient = other.connect(MetadataClient);
     // Advice that went to this cluster would replace the file, or change the budgets.
@@ -32,13 +32,25 @@ describe('advice that is pasted into a shell whose default cluster is another', 
     return [files.bytes_max, keys.bytes_max, retentionMs, ...pages.map(({ records }) => records)];
   }
 
-  for (const { title, before = '', typed, status, advice, paste = String, check, output } of ADVICE_CASES)
+  for (const {
+    title,
+    start,
+    before = '',
+    typed,
+    status,
+    advice,
+    paste = String,
+    check,
+    output,
+  } of ADVICE_CASES)
     it(`works after ${title}`, async () => {
+      const cluster = (await start?.()) ?? named;
       const [free, otherFree] = await freePorts(2);
       const env = {
         SURFSTORE_CLUSTER: other.configFile,
-        NAMED: named.configFile,
-        NAMED_PORT: String(named.port(0)),
+        NAMED: cluster.configFile,
+        NAMED_DATA: cluster.dataDir(0),
+        NAMED_PORT: String(cluster.port(0)),
         FREE_PORT: String(free),
         OTHER_FREE_PORT: String(otherFree),
       };
@@ -58,5 +70,6 @@ describe('advice that is pasted into a shell whose default cluster is another', 
       const { stdout } = await run(`${paste(advice.exec(message)?.[1] ?? '')}\n${check}`, 0);
       expect(await stateOfDefault()).to.deep.equal(untouched);
       expect(stdout).to.match(output);
+      if (cluster !== named) await cluster.takeDown(...cluster.running);
     });
 });

@@ -179,7 +179,7 @@ function sweptSummary(swept: readonly SweepOutcome[], dryRun: boolean): string {
   const failures = swept.flatMap(({ server, result: { failed, failure = '' } = {} }) =>
     failed === undefined
       ? []
-      : [terminalText(`server ${server} left ${failed} alone; the first because ${failure}`)],
+      : [terminalText(withCluster(`server ${server} left ${failed} alone; the first because ${failure}`))],
   );
   const fate = dryRun ? 'would be removed; nothing was changed' : 'were removed';
   const counts = results.map(({ droppedVersions = 0 }) => droppedVersions);

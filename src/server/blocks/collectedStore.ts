@@ -105,7 +105,9 @@ export class CollectedStore {
     } catch (error) {
       if (error instanceof BlockStoreFullError)
         throw new Error(
-          `it is full: ${error.why}; give it more room, or delete files and run surfstore blocks gc`,
+          `it is full: ${error.why}; give it more room, or delete files and run surfstore blocks gc, which spares ` +
+            'the blocks of the last 24 hours and of retained versions; to discard the old versions of all files, ' +
+            'first run: surfstore history compact --files --all',
           { cause: error },
         );
     }

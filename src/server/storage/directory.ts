@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdir, open, readdir, readFile, readlink, rename, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { printableWord } from '../../config/advice.js';
 import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { utf8Text } from '../../util/utf8.js';
@@ -179,7 +180,7 @@ function adviceFor(
 ): string {
   if (configuration === undefined && stored.length !== given.length) return OTHER_SIZE;
   if ((configuration?.members ?? stored).length === 1) return ONLY_SERVER;
-  return configuration === undefined ? OTHER_ADDRESSES : OTHER_MEMBERS;
+  return configuration === undefined ? OTHER_ADDRESSES : otherMembersAdvice(stored, configuration);
 }
 
 /** The advice spares `blocks`: a server accepts blocks even without a cluster, and may have the only copy. */
@@ -199,10 +200,17 @@ const OTHER_ADDRESSES =
   'give the cluster file it was last used with, in the same order, and change fewer than half of the addresses at a ' +
   'time; if more servers have moved, or that file was wrong, start all of them with the same --cluster-name';
 
-const OTHER_MEMBERS =
-  'give the cluster file it was last used with, or the one that surfstore member list --file prints, in the same ' +
-  'order; run surfstore member move before a server changes its address, or change fewer than half of the addresses ' +
-  'at a time; if more servers have moved, start all of them with the same --cluster-name';
+/** The given file may be that of another cluster, so the advice asks the members that the directory knows. */
+function otherMembersAdvice(stored: readonly string[], { members }: ConfigurationRecord): string {
+  const addresses = printableWord(
+    members.flatMap(({ id, address }) => address ?? stored[id] ?? []).join(','),
+  );
+  return (
+    `give the cluster file it was last used with, or the one that surfstore member list ${addresses} --file prints, in ` +
+    'the same order; run surfstore member move before a server changes its address, or change fewer than half of the ' +
+    'addresses at a time; if more servers have moved, start all of them with the same --cluster-name'
+  );
+}
 
 /** Generates a random id for a log, which no other log will ever have. */
 export function newLogId(): string {

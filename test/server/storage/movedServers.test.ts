@@ -118,7 +118,7 @@ describe('a data directory whose log holds a configuration', () => {
     ['a file from which the line of a member was deleted', 'ac'],
   ] as const)
     it(`refuses ${what}`, async () => {
-      expect(await opened(hosts, [])).to.include('surfstore member list --file');
+      expect(await opened(hosts, [])).to.match(/surfstore member list \S+ --file/);
     });
 
   it('accepts any file when the cluster has a name', async () => {
