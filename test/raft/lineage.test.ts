@@ -55,6 +55,24 @@ describe('a leader in memory', () => {
     expect(Object.fromEntries(cluster.at('1').outcomes)).to.deep.equal({ 0: 'notLeader', 2: 2 });
   });
 
+  it('replaces the uncommitted entries of another leader of its term', () => {
+    const cluster = new MembershipCluster(5, inMemory);
+    const isLeader = (name: string) => () => cluster.at(name).status.role === 'leader';
+    cluster.elect('0', '0 1 2', isLeader('0'));
+    cluster.talk('0 1');
+    cluster.write('0');
+    cluster.run('0 1');
+    cluster.start('2');
+    cluster.elect('4', '4 2 3');
+    expect(cluster.at('4').status).to.include({ term: 1, commitIndex: 1 });
+    cluster.at('4').step({ type: 'propose', proposals: [{ request: 9, command: 'other' }] });
+    cluster.run('4 2 3');
+    cluster.at('4').step({ type: 'diskStuck' });
+    cluster.elect('3', '3 2 4');
+    cluster.run('3 2 4 1');
+    expect(cluster.at('1').core.entryAt(2)).to.include({ term: 1, command: 'other' });
+  });
+
   it('alternates with a leader that has no lineage, as during an upgrade, and nobody drops its log', () => {
     const cluster = new MembershipCluster(3, inMemory);
     cluster.start('0', { isForgetful: false });
