@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from datetime import datetime
 from decimal import Decimal
 from typing import Any, Generic, Literal, TypeVar, Union
@@ -44,6 +44,12 @@ class KeyEntry:
 
 class _BinaryEntry(KeyEntry):
     """A value that is not UTF-8 has no text. A program can still list, compare and log its entry."""
+
+    #: ``asdict`` and ``replace`` read every field.
+    __dataclass_fields__ = {each.name: each for each in fields(KeyEntry) if each.name != "text"}  # noqa: RUF012
+
+    def __init__(self, **members: Any) -> None:
+        super().__init__(text="", **members)
 
     @property
     def text(self) -> str:
@@ -129,7 +135,7 @@ def key_entry(record: Json) -> KeyEntry:
     ttl = record["ttl_ms"] / 1000 if "ttl_ms" in record else None
     # Only bytes that are not UTF-8 have an encoding.
     if "encoding" in record:
-        return _BinaryEntry(name, revision, "", base64.b64decode(value), ttl, lease)
+        return _BinaryEntry(name=name, revision=revision, bytes=base64.b64decode(value), ttl=ttl, lease=lease)
     text = value if isinstance(value, str) else _json_text(value)
     data = (text if text.isascii() else _SURROGATE.sub("\ufffd", text)).encode()
     return KeyEntry(name, revision, text, data, ttl, lease)

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 
 /** `s3://bucket/path` and `host:/path`. A single letter is a drive of Windows. */
-const REMOTE = /^(?:[\w.-]+@)?(?:[\w+.-]{2,}|\[[\da-f:]+\]):[/~]/i;
+const REMOTE = /^[^/]{2,}:[/~]/;
 /** `user@host:path` of scp, and `remote:path` of rclone, but neither a time as in `backup-15:00`, nor `host:port`. */
-const MAY_BE_REMOTE = /^(?:[\w.-]+@[\w.-]+:|[\w.-]{2,}:(?!\d+$))(?!\d\d(?!\d))/;
+const MAY_BE_REMOTE = /^(?:[\w.@-]+@(?:[\w.-]+|\[[\da-f:]+\]):|:?[\w.-]{2,}:(?!\d+$))(?!(?<=\d:)\d\d(?!\d))/i;
 
 /**
  * Whether a path is written as a place on another machine. The file system would take it for a local folder such as

@@ -1,10 +1,12 @@
 // A prefix is plain text, so `app` covers `app-admin/` as well as `app/`. A command that deletes, reverts or hands over
-// the names of today refuses a prefix that covers both. One that also hands over future names needs a separator.
+// the names of today refuses a prefix that covers such a sibling. One that also hands over future names needs a separator.
 
 /** Notices that a prefix such as `app` covers both the folder `app/` and a sibling such as `app-old/`. */
 export class SiblingCheck {
   private hasFolder = false;
   private sibling: string | undefined;
+  /** A name in a folder such as `app-old/`, which is a sibling even while `app/` is empty. */
+  private inOtherFolder: string | undefined;
 
   constructor(private readonly prefix: string) {}
 
@@ -12,16 +14,25 @@ export class SiblingCheck {
   add(name: string): void {
     const next = name[this.prefix.length];
     if (next === '/') this.hasFolder = true;
-    else if (next !== undefined) this.sibling ??= name;
+    else if (next !== undefined) {
+      this.sibling ??= name;
+      const rest = name.slice(this.prefix.length);
+      if (this.inOtherFolder === undefined && /^[^\p{L}\p{M}\p{N}].*\//su.test(rest))
+        this.inOtherFolder = name;
+    }
   }
 
   get warning(): string | undefined {
-    const { prefix, hasFolder, sibling } = this;
-    if (!hasFolder || sibling === undefined || prefix === '' || prefix.endsWith('/')) return undefined;
+    const { prefix, hasFolder } = this;
+    if (prefix === '' || prefix.endsWith('/')) return undefined;
+    const sibling = hasFolder ? this.sibling : endsInWord(prefix) ? this.inOtherFolder : undefined;
+    if (sibling === undefined) return undefined;
     const given = JSON.stringify(prefix);
     const other = JSON.stringify(sibling);
     const folder = JSON.stringify(`${prefix}/`);
-    return `the prefix ${given} also covers ${other}; for the folder alone, write ${folder}`;
+    const [separator = ''] = sibling.slice(prefix.length);
+    const forSibling = hasFolder ? '' : `, and for that name, ${JSON.stringify(prefix + separator)}`;
+    return `the prefix ${given} also covers ${other}; for the folder alone, write ${folder}${forSibling}`;
   }
 }
 

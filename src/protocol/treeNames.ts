@@ -115,6 +115,9 @@ export function folderOf(name: string): string {
   return name.slice(0, name.lastIndexOf('/') + 1);
 }
 
+/** macOS writes this file into every folder that it shows. Sync skips it unless a rule admits it. */
+export const FINDER_FILE = '.DS_Store';
+
 /** The folders above a folder, outermost first: `''` and `a/` for `a/b/`. */
 export function foldersAbove(folder: string): string[] {
   if (folder === '') return [];

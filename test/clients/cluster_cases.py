@@ -1,6 +1,7 @@
 """Forks, and the values and arguments that only Python has."""
 
 import atexit
+import dataclasses
 import enum
 import logging
 import logging.handlers
@@ -93,6 +94,7 @@ def test_an_entry_that_is_not_utf8_refuses_only_its_text():
     [entry] = client.keys.list("latin1")
     assert "get_bytes()" in str(raises(surfstore.RefusedError, lambda: entry.text))
     assert entry.bytes == b"caf\xe9" and "latin1" in repr(entry)
+    assert dataclasses.asdict(dataclasses.replace(entry, ttl=1))["bytes"] == b"caf\xe9"
     assert {entry} == {client.keys.entry("latin1"), next(client.keys.watch("latin1")).entry}
 
 

@@ -143,7 +143,7 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
   },
   {
     title: 'a token whose prefix lacks a separator',
-    source: 'if the token is meant to reach',
+    source: 'for a single key or file',
     before: '"${main[@]}" setup "my cluster" localhost:$FREE_PORT',
     typed:
       'surfstore token add "my cluster" shop write:keys=shop,read:keys=all:,read:files=doc --expires 2999-01-01',

@@ -32,6 +32,13 @@ describe('a prefix without its slash', function () {
     expect(await stored()).to.deep.equal(['db1', 'SECRET']);
   });
 
+  it('does not reach a sibling folder after its own has been emptied', async () => {
+    await server.output('surfstore kv delete app/shop/ --prefix');
+    await server.expectFailure('surfstore kv delete app/shop --prefix', 1, 'for that name, "app/shop-"');
+    expect(await stored()).to.deep.equal([undefined, 'SECRET']);
+    expect(await server.output('surfstore kv delete app/shop- --prefix')).to.equal('deleted 1 key\n');
+  });
+
   it('deletes the folder alone, or names that are in no folder', async () => {
     await server.write(...['app/job1', 'app/job2', 'app/tmp', 'app/tmp/a'].map((key) => ({ key, value: 1 })));
     expect(

@@ -102,13 +102,18 @@ describe('a command that would lose, change or reveal something', function () {
       expect(stdout).to.include(output);
     });
 
-  it('neither reads nor reverts a key at a time that its timestamps leave in doubt', async () => {
+  it('neither reads, exports nor reverts a key at a time that its timestamps leave in doubt', async () => {
     await server.write({ key: 'app/t', value: 'old' });
     await timeOfLast('app/t');
     const revision = await server.write({ key: 'app/t', value: 'new' });
     const time = new Date(Date.parse(await timeOfLast('app/t')) - 1).toISOString();
     for (const command of [`kv get app/t --at ${time}`, `revert app/t --keys --to ${time}`])
       await server.expectFailure(`surfstore ${command}`, 1, ` or ${revision}\n`);
+    const { status, stdout, stderr } = await server.run(`surfstore kv export app/t --at ${time}`);
+    expect([status, stdout.includes('app/t')]).to.deep.equal([1, false]);
+    expect(await server.output(`surfstore kv export app/t ${/--at \d+/.exec(stderr)?.[0]}`)).to.include(
+      '"old"',
+    );
     expect(await server.values('app/t')).to.deep.equal(['new']);
   });
 

@@ -18,6 +18,10 @@ describe('a place on another machine that is given as a path', function () {
     'user@host:2027',
     'nas:/backups',
     'remote:bucket',
+    'backup@nas:01-daily',
+    'user@[::1]:b',
+    ':s3:bucket',
+    'me@corp.example@host:/p',
     '192.0.2.1:backups',
   ])
     it(`is refused as ${place}`, () => expectRefusal(`admin backup save ${place}`));

@@ -108,6 +108,13 @@ describe('sync without --tree or --flat', function () {
       .and.not.include('.DS_Store');
   });
 
+  it('removes a folder although the store still has its .DS_Store', async () => {
+    await run(
+      'mkdir old; echo 1 >old/f; echo 1 >k; surfstore sync .; echo 1 | surfstore put - old/.DS_Store',
+    );
+    await run('surfstore sync .; rm -r old; surfstore sync .; surfstore sync .; test ! -e old');
+  });
+
   it('stays flat beside subfolders without files, and names every dotfile once one has a file', async () => {
     await run(
       'touch a b .env; surfstore sync . --flat; mkdir -p empty/too; touch empty/.DS_Store c; surfstore sync .',

@@ -3,13 +3,14 @@ import { listBackup } from '../../backup/backupPast.js';
 import type { Moment } from '../../client/index.js';
 import { separatorProblem, siblingProblem } from '../../protocol/prefixes.js';
 import { treatOutputAs } from '../../process/stdio.js';
-import type { Listing } from '../../protocol/pagedReads.js';
+import type { Listing, RecordReader } from '../../protocol/pagedReads.js';
 import { type KeyRecord, liveRecord } from '../../protocol/records.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
 import {
   clientCommand,
   type ClientFlags,
+  CommandError,
   printBytes,
   printJsonLines,
   refuseIf,
@@ -77,6 +78,19 @@ async function exportKeys(config: string, prefix: string, flags: Flags, command:
   if (fromBackup !== undefined)
     return exportRecords(listBackup(await openBackup(fromBackup, false, at), scope), 'the backup');
   return withMetadataClient(config, flags, async (client) =>
-    exportRecords((await listCluster(client, scope, at)).records, 'the cluster'),
+    exportRecords((await listCluster(refusingDoubt(client), scope, at)).records, 'the cluster'),
   );
+}
+
+/** A listing only warns if a change may lie on the other side of its time. An export would be imported as if it were exact. */
+function refusingDoubt(client: RecordReader): Pick<RecordReader, 'getChanges'> {
+  return {
+    getChanges: async (query) => {
+      const page = await client.getChanges(query);
+      if (!('warning' in page)) return page;
+      throw new CommandError(
+        `nothing was exported: give --at ${page.revision} for the state at the last timestamp before that time, or the revision that you mean`,
+      );
+    },
+  };
 }

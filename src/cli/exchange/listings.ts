@@ -28,7 +28,11 @@ export function prefixScope(of: NameSpace, name: string): Scope {
 }
 
 /** The scope as of one revision. */
-export function listCluster(client: RecordReader, { of, name }: Scope, at?: Moment): Promise<Listing> {
+export function listCluster(
+  client: Pick<RecordReader, 'getChanges'>,
+  { of, name }: Scope,
+  at?: Moment,
+): Promise<Listing> {
   return withProgress('reading', of, (progress) =>
     listRecords(client, { of, prefix: name, at }, (count) => progress(count, 0)),
   );

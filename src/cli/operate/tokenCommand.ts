@@ -99,7 +99,7 @@ function requireSeparators(folder: string, name: string, permissions: string): v
   if (problem === undefined) return;
   const corrected = parts.map((part) => (endsInWord(prefixOf(part)) ? `${part}/` : part)).join(',');
   throw new UsageError(
-    `${problem}, as in: ${retyped({}, [folder, name, corrected])}; if the token is meant to reach all such names, add --allow-siblings`,
+    `${problem}, as in: ${retyped({}, [folder, name, corrected])}; for a single key or file, or to reach all such names, add --allow-siblings instead`,
   );
 }
 

@@ -1,5 +1,5 @@
 import { type Attributes, syncedTimeMs } from '../../protocol/attributeLines.js';
-import { isAttributesEntry, problemOfName, directoryOf } from '../../protocol/treeNames.js';
+import { FINDER_FILE, isAttributesEntry, problemOfName, directoryOf } from '../../protocol/treeNames.js';
 import type { LeftFile } from '../plan/names.js';
 import { isSame, type Trees } from '../plan/plan.js';
 import { foldersWithMissingFiles } from '../folder/scan.js';
@@ -40,8 +40,10 @@ export class AttributeView {
     const { map } = view;
     for (const paths of [this.localAttributes, records])
       for (const path of paths.keys()) this.changedFolders.get(directoryOf(path))?.add(path);
+    // No client deletes a stored file that it skips, so the Finder's must not keep a folder alive.
     for (const name of map.files.keys())
-      if (!isAttributesEntry(name) && this.isInStore(name)) this.keep(name);
+      if (!isAttributesEntry(name) && !name.endsWith(`/${FINDER_FILE}`) && this.isInStore(name))
+        this.keep(name);
     for (const path of this.localAttributes.keys()) {
       const isSettled = path.endsWith('/') && !this.changedFolders.has(directoryOf(path));
       if (isSettled && state.attributes.get(path)?.stored.mode !== undefined) this.keep(path);

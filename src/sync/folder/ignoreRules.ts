@@ -6,12 +6,18 @@ import {
   type MarkedRule,
   nestedMatcher,
 } from '../../protocol/ignoreLines.js';
-import { foldersAbove, IGNORE_FILE, OWN_FOLDER, type Profile } from '../../protocol/treeNames.js';
+import {
+  FINDER_FILE,
+  foldersAbove,
+  IGNORE_FILE,
+  OWN_FOLDER,
+  type Profile,
+} from '../../protocol/treeNames.js';
 import { pushAll } from '../../util/arrays.js';
 import { RuleFiles, type RuleFile } from './ruleFiles.js';
 
 /** The rules that precede those of every folder. */
-const BUILT_IN: readonly MarkedRule[] = [{ rule: '.DS_Store' }];
+const BUILT_IN: readonly MarkedRule[] = [{ rule: FINDER_FILE }];
 
 /** The ignore files of the store above the folder's prefix, by name; undefined for one that cannot be fetched. */
 export interface OuterFiles {

@@ -12,6 +12,8 @@ const DISPUTED =
   "tools disagree on \\$, \\`, \\! and $'...'; put the value in single quotes, exactly as it should be stored";
 const EXPANDED =
   'tools disagree on whether $ is expanded here; write the value out, or put it in single quotes to store it as it is';
+/** `${…}`, `$(…)`, a word like `$HOME`, or a name with an underscore, which no hash of a password has. */
+const REFERENCE = /\$[{(]|(?<![A-Za-z\d$])\$[A-Z_][A-Z\d_]+\b|(?<!\$)\$(?:[A-Z]+_[A-Z]|[a-z]+_[a-z])/;
 /** Base64 on two lines, the second of which looks like an empty variable. */
 const WRAPPED_BASE64 = /^(?:[A-Za-z\d+/]{60,}\n[A-Za-z\d/]+|[A-Za-z\d+/]{16,}\n(?=.*[a-z/])[A-Za-z\d/]+)=$/;
 
@@ -68,14 +70,14 @@ export function* readEnv(text: string): Generator<Setting, void, undefined> {
 }
 
 /**
- * Shells, Compose and many libraries expand `$`, and Node.js does not. Refuses `${…}`, `$(…)` and a word like `$HOME`.
+ * Shells, Compose and many libraries expand `$`, and Node.js does not. Refuses what looks like a reference.
  * Any other name may be part of a password, so it counts only if the file defines it.
  *
  * @param text a part of a value that is unquoted or in double quotes @throws LineError
  */
 function checkDollars(text: string, firstLine: number, references: References): void {
   for (const [at, row] of text.split('\n').entries()) {
-    if (/\$[{(]|(?<![\w$])\$[A-Z_][A-Z\d_]+\b/.test(row)) throw new LineError(firstLine + at, EXPANDED);
+    if (REFERENCE.test(row)) throw new LineError(firstLine + at, EXPANDED);
     for (const [, name = ''] of row.matchAll(/\$(\w+)/g))
       if (!references.has(name)) references.set(name, firstLine + at);
   }
