@@ -31,6 +31,8 @@ export interface RaftConfig {
    * @default false
    */
   readonly isForgetful?: boolean;
+  /** The first revision that the command of a log's first entry sets. It is the id of that leadership. */
+  readonly originIn?: (command: string) => number | undefined;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**

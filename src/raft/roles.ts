@@ -132,7 +132,6 @@ export class Roles {
     this.candidacy = null;
     this.follower.forgetPartialSnapshot();
     membership.rollback.isRecognised = true;
-    membership.history?.lead();
     this.leader = new Leader(state, membership, state.log.lastIndex + 1);
     const bootstrap = membership.bootstrapConfiguration();
     if (bootstrap !== undefined) this.leader.append('configuration', JSON.stringify(bootstrap));
@@ -142,6 +141,7 @@ export class Roles {
     const lastCommand = state.log.entryAt(lastIndex)?.command;
     const commands =
       state.config.openingCommands?.({ isBootstrap, isEmpty: lastIndex === 0, lastCommand }) ?? [];
+    membership.history?.lead(commands[0]);
     for (const command of commands) this.leader.append('command', command);
     if (bootstrap === undefined && commands.length === 0) this.leader.append('noop', '');
   }

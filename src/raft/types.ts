@@ -76,6 +76,9 @@ export interface Sender extends Incarnation {
   readonly level?: number;
   /** In memory: the id of the leadership that the sender has, or has last followed; '' if there is none. */
   readonly leadership?: string;
+  /** In memory, for release 1.0: the id of the log's first leadership, and whether its first entry is uncommitted. */
+  readonly origin?: number;
+  readonly isOriginOpen?: true;
 }
 
 /** One leader's term in memory: a random id, and the first entry that the leader appended. */

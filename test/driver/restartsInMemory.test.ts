@@ -140,10 +140,11 @@ describe('servers in memory', function () {
         crash(first);
         cluster.restart(...others);
         const leader = cluster.write('new');
+        const { term } = leader.process?.node.status.core ?? {};
         if (isLeaderless) crash(leader);
         restore(first, leader);
         cluster.expectEverywhere('new');
-        if (!isLeaderless) expect(leader.process?.node.status.core).to.include({ role: 'leader', term: 1 });
+        if (!isLeaderless) expect(leader.process?.node.status.core).to.include({ role: 'leader', term });
       },
     );
 
@@ -174,6 +175,24 @@ describe('servers in memory', function () {
     cluster.wait(5_000);
     cluster.write('last');
     expect(first.keys).to.have.members(leader.keys);
+  });
+
+  story('prefer a history with a write to one in which only terms have passed', 3, (cluster) => {
+    const [, , stale] = cluster.begin();
+    crash(stale);
+    for (let election = 0; election < 3; election += 1) {
+      const leader = cluster.leader();
+      crash(leader);
+      restore(leader);
+    }
+    const absent = cluster.leader();
+    cluster.wait(500);
+    crash(absent);
+    cluster.restart(...cluster.up);
+    restore(stale);
+    cluster.restart(cluster.write('two'));
+    restore(absent);
+    cluster.expectEverywhere('one', 'two');
   });
 
   story(

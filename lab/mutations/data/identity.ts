@@ -546,9 +546,7 @@ export const identityMutations: readonly Mutation[] = [
     id: 'q71',
     title: 'M5: a server drops its state for any leader of another history',
     source: ours,
-    edits: [
-      { file: history, find: '(hasVoted || request.supersedes === true)', replace: '(hasVoted || true)' },
-    ],
+    edits: [{ file: history, find: '(hasVoted || isConfirmed)', replace: '(hasVoted || true)' }],
   },
   {
     id: 'q72',

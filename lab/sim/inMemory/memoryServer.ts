@@ -4,6 +4,7 @@ import type { CommandResult } from '../../../src/protocol/command.js';
 import { defaultRaftConfig, type RaftConfig } from '../../../src/raft/config.js';
 import type { NodeId } from '../../../src/raft/types.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
+import { firstRevisionIn } from '../../../src/server/stateMachine/entry/head.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
@@ -70,11 +71,12 @@ export class MemoryServer {
       id,
       servers: world.all.map((server) => server.id),
       isForgetful: true,
+      originIn: firstRevisionIn,
       voteDelayTicks: world.all.length > 1 ? defaultRaftConfig.electionMaxTicks : 0,
       tailEntriesMax: Math.floor(world.snapshotEntries / 4),
     };
     const nowMs = (): number => Math.floor(HOUR_MS + time.nowMs + this.clockErrorMs);
-    const firstRevision = (): number => 100 * nowMs();
+    const firstRevision = (): number => 100 * nowMs() + id;
     const levels = new Levels({
       raft,
       level: state.level,

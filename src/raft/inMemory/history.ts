@@ -22,8 +22,8 @@
 //
 // While no server has forgotten anything, every leader has all committed entries, so M4 to M6 never apply.
 import type { RaftState } from '../state.js';
-import type { LeaderRequest, Lineage, LogSummary, PreVote, RequestVote } from '../types.js';
-import { extendLineage, lastSharedIndex, sharedLength } from './lineage.js';
+import type { LeaderRequest, Lineage, LogSummary, PreVote, RequestVote, Sender } from '../types.js';
+import { extendLineage, lastSharedIndex, lineageOfOrigin, sharedLength } from './lineage.js';
 
 /** What a server in memory knows about its log. Like the log, it outlasts the crash hook, but not the process. */
 export interface LogProvenance {
@@ -68,11 +68,20 @@ export class History {
     return this.state.commitIndex >= (this.provenance.catchUpIndex ?? Infinity);
   }
 
-  /** Call on election, before the first entry of the term is appended. */
-  lead(): void {
-    const { term, log } = this.state;
+  /** What release 1.0 compares in place of lineages. */
+  get origin(): Pick<Sender, 'origin' | 'isOriginOpen'> {
+    const [first] = this.provenance.lineage;
+    const origin = first?.index === 1 && this.state.log.lastIndex > 0 ? Number(first.id) : NaN;
+    if (!Number.isSafeInteger(origin)) return {};
+    return this.state.commitIndex > 0 ? { origin } : { origin, isOriginOpen: true };
+  }
+
+  /** Call on election, before the first entry of the term is appended. @param command that of this entry */
+  lead(command = ''): void {
+    const { term, log, config } = this.state;
     const index = log.lastIndex + 1;
-    this.adopt(extendLineage(this.provenance.lineage, { id: this.generateId(), term, index }), index);
+    const id = String(config.originIn?.(command) ?? this.generateId());
+    this.adopt(extendLineage(this.provenance.lineage, { id, term, index }), index);
   }
 
   /** Rule M4, for a voter whose log is the more up-to-date one: whether it lacks entries that the candidate has committed. */
@@ -88,9 +97,9 @@ export class History {
   judge(request: LeaderRequest, committed: number, hasLiveLeader: boolean): Verdict {
     const { term, votedFor } = this.state;
     const { lineage } = this.provenance;
-    const id = request.sender?.leadership;
-    if (id === undefined || id === this.leadership) return 'follow';
-    const other = request.log?.lineage ?? lineage.slice(0, lineage.findIndex((each) => each.id === id) + 1);
+    const { leadership: id, origin } = request.sender ?? {};
+    if (id === this.leadership || (id ?? origin) === undefined) return 'follow';
+    const other = lineageIn(request) ?? lineage.slice(0, lineage.findIndex((each) => each.id === id) + 1);
     if (other.length === 0) return 'lineage';
     const shared = lastSharedIndex(lineage, other);
     const isSecondLeader = request.term === term && lineage.at(-1)?.term === term;
@@ -98,20 +107,18 @@ export class History {
     const isDeposed = request.term < term && commitIndexOf(request) <= shared;
     if (!isSecondLeader && (committed <= shared || isDeposed)) return 'follow';
     const hasVoted = !isSecondLeader && request.term === term && votedFor === request.from;
-    return (hasVoted || request.supersedes === true) && !hasLiveLeader ? 'startOver' : 'history';
+    const isConfirmed = id === undefined ? request.hasQuorum : request.supersedes === true;
+    return (hasVoted || isConfirmed) && !hasLiveLeader ? 'startOver' : 'history';
   }
 
   /** Call for each request of the current leader, before the request changes the log. */
   follow(request: LeaderRequest): void {
     const { state } = this;
-    const { sender, log } = request;
-    // A leader of release 1.0, or one with a data directory, has no lineage.
-    if (sender?.leadership === undefined) this.adopt([], commitIndexOf(request));
-    else if (log !== undefined && sender.leadership !== this.leadership) {
-      const shared = lastSharedIndex(this.provenance.lineage, log.lineage);
-      if (shared < state.log.lastIndex) state.truncateFrom(shared + 1);
-      this.adopt(log.lineage, log.last.index);
-    }
+    const lineage = lineageIn(request);
+    if (lineage === undefined || request.sender?.leadership === this.leadership) return;
+    const shared = lastSharedIndex(this.provenance.lineage, lineage);
+    if (shared < state.log.lastIndex) state.truncateFrom(shared + 1);
+    this.adopt(lineage, request.log?.last.index ?? commitIndexOf(request));
   }
 
   /** @param leaderIndex the end of the leader's log, which covers whatever an earlier process has acknowledged to it */
@@ -119,6 +126,11 @@ export class History {
     const catchUpIndex = this.isCaughtUp ? 0 : Math.max(1, leaderIndex);
     this.provenance = { lineage, catchUpIndex };
   }
+}
+
+/** Undefined if the leader has left it out. A leader with a data directory has an empty one. */
+function lineageIn({ sender, log }: LeaderRequest): Lineage | undefined {
+  return sender?.leadership === undefined ? lineageOfOrigin(sender?.origin) : log?.lineage;
 }
 
 function commitIndexOf(request: LeaderRequest): number {

@@ -4,8 +4,8 @@
 // equal up to that index.
 import type { Leadership, Lineage, LogSummary } from '../types.js';
 
-/** A lineage names this many leaderships at most. */
-export const LINEAGE_MAX = 64;
+/** A lineage names this many leaderships at most, which take about 60 KB. */
+export const LINEAGE_MAX = 1_000;
 
 /** The id of entries whose leadership is not known. Only their terms tell them apart, as in the paper. */
 const UNKNOWN = '';
@@ -16,6 +16,15 @@ export function extendLineage(lineage: Lineage, leadership: Leadership): Lineage
   const [, second] = extended;
   if (second === undefined || extended.length <= LINEAGE_MAX) return extended;
   return extended.toSpliced(1, 2, { ...second, id: UNKNOWN });
+}
+
+/** A leader of release 1.0 reports only the origin of its log, which is the id of its first leadership. */
+export function lineageOfOrigin(origin: number | undefined): Lineage {
+  if (origin === undefined) return [];
+  return [
+    { id: String(origin), term: 0, index: 1 },
+    { id: UNKNOWN, term: 0, index: 2 },
+  ];
 }
 
 /** The last index before two lineages name different leaderships; Infinity if they never do. */
@@ -37,6 +46,11 @@ export function lastSharedIndex(one: Lineage, other: Lineage): number {
 /** The number of entries that two logs have in common. */
 export function sharedLength(one: LogSummary, other: LogSummary): number {
   return Math.min(one.last.index, other.last.index, lastSharedIndex(one.lineage, other.lineage));
+}
+
+/** Whether a log has more after this index than the entries with which leaders open their terms. */
+export function hasCommandsAfter({ lineage, last }: LogSummary, shared: number): boolean {
+  return last.index - shared > lineage.filter(({ index }) => index > shared && index <= last.index).length;
 }
 
 /** Whether one log is more up-to-date than the other (section 5.4.1). */

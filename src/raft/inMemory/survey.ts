@@ -1,7 +1,7 @@
 import type { RaftState } from '../state.js';
 import type { LogSummary, NodeId } from '../types.js';
 import type { History } from './history.js';
-import { isAhead, sharedLength } from './lineage.js';
+import { hasCommandsAfter, isAhead, sharedLength } from './lineage.js';
 
 /** What a candidate in memory has learned about the logs of the other servers: rules M1 to M3 of history.ts. */
 export class Survey {
@@ -74,7 +74,7 @@ export class Survey {
 
 /**
  * Rule M2. Where two logs part, Raft's order holds unless it would discard a committed entry. Then there are two
- * histories, and that order only breaks a tie.
+ * histories. The one with more holders is better, then one with writes of its own, and that order only breaks a tie.
  */
 function isBetter(log: LogSummary, other: LogSummary, all: readonly LogSummary[]): boolean {
   const shared = sharedLength(log, other);
@@ -84,6 +84,9 @@ function isBetter(log: LogSummary, other: LogSummary, all: readonly LogSummary[]
     holdersOf(branch).some(({ commitIndex }) => commitIndex > shared);
   const areTwoHistories =
     (!isAhead(log, other) && hasCommitted(log)) || (!isAhead(other, log) && hasCommitted(other));
-  const lead = areTwoHistories ? holdersOf(log).length - holdersOf(other).length : 0;
+  if (!areTwoHistories) return isAhead(log, other);
+  const lead =
+    holdersOf(log).length - holdersOf(other).length ||
+    Number(hasCommandsAfter(log, shared)) - Number(hasCommandsAfter(other, shared));
   return lead === 0 ? isAhead(log, other) : lead > 0;
 }

@@ -190,7 +190,7 @@ export class Membership {
     };
     if (level !== undefined) sender.level = level;
     if (this.history !== null) sender.leadership = this.history.leadership;
-    if (identity === null) return sender;
+    if (identity === null) return Object.assign(sender, this.history?.origin);
     sender.configuration = configuration.index;
     if (nameHash !== undefined) sender.nameHash = nameHash;
     if (configuration.isReconfigured === true) sender.isReconfigured = true;

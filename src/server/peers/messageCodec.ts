@@ -269,6 +269,7 @@ function senderOf(value: unknown): Sender {
   const sender: Mutable<Sender> = { roster, cluster, standing: known, directory, starts, run };
   if (fields['level'] !== undefined) sender.level = count(fields, 'level');
   if (fields['leadership'] !== undefined) sender.leadership = idOf(fields, 'leadership');
+  if (fields['origin'] !== undefined) sender.origin = count(fields, 'origin');
   if (fields['configuration'] === undefined) return sender;
   sender.configuration = count(fields, 'configuration');
   if (fields['nameHash'] !== undefined) sender.nameHash = idOf(fields, 'nameHash');

@@ -35,6 +35,7 @@ import { programVersion } from '../../config/version.js';
 import type { ServerSetup } from '../setup.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { LEVEL } from '../../protocol/levels.js';
+import { firstRevisionIn } from '../stateMachine/entry/head.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { DiskLimit } from '../storage/diskLimit.js';
 import type { DiskWatch } from '../storage/diskSpace.js';
@@ -340,6 +341,7 @@ function raftConfig(
     ...(options.clusterName !== undefined && { nameHash: nameHashOf(options.clusterName) }),
     hasDirectory: options.dataDir !== undefined,
     isForgetful: options.dataDir === undefined,
+    originIn: firstRevisionIn,
     joins: options.join,
     heartbeatTicks: ticks(options.heartbeatMs),
     // Leader stickiness ends slightly before the minimum election timeout. The peers last heard from the leader at

@@ -37,6 +37,14 @@ export function levelIn(text: string): number {
   return Number(NAMES_LEVEL.exec(text)?.[1] ?? 0);
 }
 
+const NAMES_FIRST_REVISION = /^\{"type":"raiseLevel","level":\d+,"atLeast":(\d+)/;
+
+/** The revision with which this command makes a new cluster begin, if it does. */
+export function firstRevisionIn(text: string): number | undefined {
+  const [, revision] = NAMES_FIRST_REVISION.exec(text) ?? [];
+  return revision === undefined ? undefined : Number(revision);
+}
+
 /** Whether only a newer version can have written this command: it has an unknown type or a higher feature level. */
 export function isNewerCommand(text: string): boolean {
   if (!text.startsWith('{')) return false;
