@@ -216,7 +216,7 @@ export abstract class Host {
       joins: isAdded || (join && this.generation > 0 && this.id > 0),
       ...(large ? { appendBytesMax: 1 } : {}),
       ...(window > 1 ? { appendWindow: () => window } : {}),
-      ...(forgetful && { isForgetful: true, openingCommands: this.newestId() }),
+      ...(forgetful && { isForgetful: true, openingCommands: this.nextId() }),
       hasDirectory: directories && this.unusedDirectory === undefined,
       // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
       voteDelayTicks: this.wipes > 0 && !directories && !forgetful ? defaultRaftConfig.electionMaxTicks : 0,
@@ -242,10 +242,10 @@ export abstract class Host {
     return () => tokenOf(id, generation, (counter.idCount += 1));
   }
 
-  /** A new leader has just generated the id of its leadership. */
-  private newestId(): () => string[] {
+  /** A new leader is about to generate the id of its leadership. */
+  private nextId(): () => string[] {
     const { counter, id, generation } = this;
-    return () => [tokenOf(id, generation, counter.idCount)];
+    return () => [tokenOf(id, generation, counter.idCount + 1)];
   }
 
   /** Notes a step of the core. */

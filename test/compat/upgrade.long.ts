@@ -40,7 +40,7 @@ describe(`a cluster of ${LAST_RELEASE}`, function () {
 
   it('goes to this version and back in memory too', async () => {
     const run = {
-      ...scenarios['upgrade'].run,
+      ...scenarios.upgrade.run,
       workloads: ['appends', 'files'],
       inMemory: true,
       clients: 2,

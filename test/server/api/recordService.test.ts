@@ -12,8 +12,8 @@ describe('transactions while removals are overdue', () => {
     const written: number[] = [];
     const service = new RecordService(
       revisedState(),
-      { isEnabled: true, readWithRevisions: () => Promise.resolve() } as unknown as ChangeReader,
-      { propose: () => Promise.reject(new Error('not used')) },
+      { isEnabled: true } as unknown as ChangeReader,
+      { propose: () => Promise.reject(new Error('not used')), linearizableRead: () => Promise.resolve() },
       { transact: (steps) => Promise.resolve({ applied: true, revision: written.push(steps.length) }) },
       expiry,
     );
