@@ -91,10 +91,12 @@ export function heal(cluster: ClusterState): void {
     } else {
       const isDone = leader.acknowledged >= proposed.index && leader.waitingReads === 0;
       const members = active.filter(({ place }) => leader.members.includes(place % servers));
-      if (isDone && members.every((host) => host.applied >= proposed.index && isVoterFor(leader, host))) {
-        requireOneHistory(members);
+      if (
+        isDone &&
+        haveOneHistory(members) &&
+        members.every((host) => host.applied >= proposed.index && isVoterFor(leader, host))
+      )
         return;
-      }
       // A leader whose history the others refuse notices in time that it has lost its majority.
       if (mayDiverge(cluster.space.model) && round % SILENCE_ROUNDS === SILENCE_ROUNDS - 1)
         for (const { place } of leaders) cluster.make({ kind: 'silence', place });
@@ -109,14 +111,11 @@ export function heal(cluster: ClusterState): void {
   );
 }
 
-function requireOneHistory(hosts: readonly HostState[]): void {
-  const known = new Map<number, string>();
-  for (const { index, term, command } of hosts.flatMap(({ disk }) => disk.submitted.entries)) {
-    const entry = `${term} ${command}`;
-    if ((known.get(index) ?? entry) !== entry)
-      throw stuck(`after all faults have ended, the servers differ in entry ${index}`);
-    known.set(index, entry);
-  }
+/** A server that holds another history may have applied as many entries as the leader. */
+function haveOneHistory(hosts: readonly HostState[]): boolean {
+  const entries = hosts.flatMap(({ disk }) => disk.submitted.entries);
+  const distinct = new Set(entries.map(({ index, term, command }) => `${index} ${term} ${command}`));
+  return distinct.size === new Set(entries.map(({ index }) => index)).size;
 }
 
 function restartRetired(cluster: ClusterState): void {
