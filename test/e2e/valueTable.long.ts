@@ -98,7 +98,8 @@ describe('a value, through each pair of interfaces', function () {
           if (kind === 'bytes' && name !== 'xmlrpc') expect(value, name).to.include('not UTF-8');
           else expect(value, `${key} by ${name}`).to.deep.equal(json);
         }
-        expect(await client.keys.get(key)).to.equal(String(bytes));
+        if (kind === 'bytes') expect(await client.keys.get(key).catch(String)).to.include('not UTF-8');
+        else expect(await client.keys.get(key)).to.equal(String(bytes));
         if (kind.startsWith('JSON')) expect(await client.keys.getJson(key)).to.deep.equal({ a: 1 });
         expect(String(await http(`/keys/${key}`))).to.include(
           Array.isArray(json) ? String(bytes) : '/values/KEY',
