@@ -45,7 +45,8 @@ class KeyEntry:
 class _BinaryEntry(KeyEntry):
     """A value that is not UTF-8 has no text. A program can still list, compare and log its entry."""
 
-    #: ``asdict`` and ``replace`` read every field.
+    #: ``asdict`` and ``replace`` read every field. The linter wants ``ClassVar``, but dataclasses
+    #: declares this attribute itself, and nothing changes it.
     __dataclass_fields__ = {each.name: each for each in fields(KeyEntry) if each.name != "text"}  # noqa: RUF012
 
     def __init__(self, **members: Any) -> None:

@@ -271,7 +271,7 @@ export class Elections {
    */
   private startElection(): void {
     this.roles.becomeCandidate();
-    this.survey?.askAgain();
+    this.survey?.forgetLogs();
     for (const to of this.otherVoters) this.ask('requestVote', to, this.state.term);
   }
 

@@ -1,17 +1,18 @@
 import type { Membership } from './membership/membership.js';
 import type { RaftState } from './state.js';
-import type {
-  AppendEntries,
-  AppendEntriesResponse,
-  Entry,
-  EntryId,
-  Heartbeat,
-  HeartbeatResponse,
-  InstallSnapshot,
-  InstallSnapshotResponse,
-  LeaderRequest,
-  NodeId,
-  Snapshot,
+import {
+  commitIndexOf,
+  type AppendEntries,
+  type AppendEntriesResponse,
+  type Entry,
+  type EntryId,
+  type Heartbeat,
+  type HeartbeatResponse,
+  type InstallSnapshot,
+  type InstallSnapshotResponse,
+  type LeaderRequest,
+  type NodeId,
+  type Snapshot,
 } from './types.js';
 
 /**
@@ -63,6 +64,7 @@ export class Follower {
 
   /** Handles a request from the current leader. @param takesOver whether its leadership transfer is accepted */
   handle(request: LeaderRequest, takesOver: boolean): void {
+    this.noteLeaderCommit(commitIndexOf(request));
     if (request.type === 'appendEntries') this.handleAppendEntries(request);
     else if (request.type === 'heartbeat') this.handleHeartbeat(request, takesOver);
     else this.handleInstallSnapshot(request);
@@ -70,7 +72,6 @@ export class Follower {
 
   private handleAppendEntries(request: AppendEntries): void {
     const { state } = this;
-    this.noteLeaderCommit(request.leaderCommit);
     const { prevLogIndex, prevLogTerm, entries } = this.withoutCommitted(request);
     // Figure 2, AppendEntries 2: the consistency check.
     if (state.log.termAt(prevLogIndex) !== prevLogTerm) {
@@ -140,7 +141,6 @@ export class Follower {
   /** If this log holds the leader's last committed entry, everything up to that entry is committed. */
   private handleHeartbeat(request: Heartbeat, takesOver: boolean): void {
     const { state } = this;
-    this.noteLeaderCommit(request.commit.index);
     state.commitToEntry(request.commit);
     const { commitOnceStored = 0 } = request;
     if (
@@ -203,7 +203,6 @@ export class Follower {
   private handleInstallSnapshot(request: InstallSnapshot): void {
     const { state } = this;
     const { from, term, last, chunkCount, configuration } = request;
-    this.noteLeaderCommit(last.index);
     state.commitToEntry(last);
     // Entries that it acknowledged now could make this server the only one that can be elected, while it cannot lead.
     if (state.isLoading) {

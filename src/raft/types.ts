@@ -337,6 +337,12 @@ export function isLeaderRequest(message: Message): message is LeaderRequest {
   );
 }
 
+/** The index up to which this request shows the leader's log to be committed. */
+export function commitIndexOf(request: LeaderRequest): number {
+  if (request.type === 'appendEntries') return request.leaderCommit;
+  return request.type === 'heartbeat' ? request.commit.index : request.last.index;
+}
+
 export function isRequest(message: Message): message is RequestMessage {
   return isLeaderRequest(message) || message.type === 'preVote' || message.type === 'requestVote';
 }

@@ -22,7 +22,15 @@
 //
 // While no server has forgotten anything, every leader has all committed entries, so M4 to M6 never apply.
 import type { RaftState } from '../state.js';
-import type { LeaderRequest, Lineage, LogSummary, PreVote, RequestVote, Sender } from '../types.js';
+import {
+  commitIndexOf,
+  type LeaderRequest,
+  type Lineage,
+  type LogSummary,
+  type PreVote,
+  type RequestVote,
+  type Sender,
+} from '../types.js';
 import { extendLineage, lastSharedIndex, lineageOfOrigin, sharedLength } from './lineage.js';
 
 /** What a server in memory knows about its log. Like the log, it outlasts the crash hook, but not the process. */
@@ -131,9 +139,4 @@ export class History {
 /** Undefined if the leader has left it out. A leader with a data directory has an empty one. */
 function lineageIn({ sender, log }: LeaderRequest): Lineage | undefined {
   return sender?.leadership === undefined ? lineageOfOrigin(sender?.origin) : log?.lineage;
-}
-
-function commitIndexOf(request: LeaderRequest): number {
-  if (request.type === 'appendEntries') return request.leaderCommit;
-  return request.type === 'heartbeat' ? request.commit.index : request.last.index;
 }

@@ -23,11 +23,11 @@ export class Survey {
     this.hasYieldedInRound = false;
     // After a split vote the election goes on. Candidates that waited for the same silent server would split it again.
     if (this.state.role !== 'candidate') this.answers.clear();
-    this.askAgain();
+    this.forgetLogs();
   }
 
   /** Call before asking for votes: logs may have grown since the pre-votes. No server is waited for twice. */
-  askAgain(): void {
+  forgetLogs(): void {
     for (const [peer, log] of this.answers) if (log !== null) this.answers.delete(peer);
     this.conclusive.clear();
   }
