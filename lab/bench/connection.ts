@@ -1,19 +1,15 @@
-import { readFileSync } from 'node:fs';
-import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { connect as connectWithTls } from 'node:tls';
+import { once } from 'node:events';
+import { connect, type Socket } from 'node:net';
 import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { connectSecurely } from '../../src/wire/net/tlsClient.js';
 import type { Conversation } from './protocols/conversation.js';
 import type { Cluster } from '../cluster/cluster.js';
-import type { ClientCertificate } from '../cluster/secrets.js';
 
 /** Where a server listens. */
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
   readonly secrets?: Cluster['credentials'];
-  /** For gRPC over TLS. */
-  readonly certificate?: ClientCertificate & { readonly ca: string };
 }
 
 /** The read buffer that all connections share: its bytes are consumed before more are read. */
@@ -42,7 +38,8 @@ export class Connection {
       return true;
     };
     const target = { host, port, noDelay: true, onread: { buffer: arrived, callback } };
-    this.socket = connectTo(target, server);
+    this.socket =
+      secrets === undefined ? connect(target) : connectSecurely(target, credentialsOf(secrets).ca?.());
     this.authorization = secrets && Buffer.from(`Authorization: Bearer ${secrets.token}\r\n`);
     this.socket.on('error', (error) => this.onFailure(error));
     this.socket.on('close', () => this.onFailure(new Error('the server closed a connection')));
@@ -52,35 +49,8 @@ export class Connection {
   static async open(server: Endpoint, conversation: Conversation): Promise<Connection> {
     const connection = new Connection(server, conversation);
     const { socket } = connection;
-    const { greeting } = conversation;
-    await new Promise<void>((resolve, reject) => {
-      connection.onFailure = reject;
-      connection.onReply = (isExpected) =>
-        isExpected ? resolve() : reject(new Error('the server refused a connection'));
-      socket.once('encrypted' in socket ? 'secureConnect' : 'connect', () => {
-        if (greeting === undefined) resolve();
-        else socket.write(greeting);
-      });
-    });
+    await once(socket, 'encrypted' in socket ? 'secureConnect' : 'connect');
     return connection;
-  }
-
-  /** Makes the given number of calls on a new connection. @throws Error when one fails */
-  static async exchange(server: Endpoint, conversation: Conversation, calls: number): Promise<void> {
-    const connection = await Connection.open(server, conversation);
-    for (let call = 0; call < calls; call += 1) await connection.callAndWait();
-    await connection.close();
-  }
-
-  /** @throws Error when the call fails */
-  callAndWait(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const server = `${this.socket.remoteAddress ?? ''}:${this.socket.remotePort ?? ''}`;
-      this.onReply = (isExpected) =>
-        isExpected ? resolve() : reject(new Error(`a call to ${server} failed`));
-      this.onFailure = reject;
-      this.call();
-    });
   }
 
   call(): void {
@@ -88,18 +58,10 @@ export class Connection {
     this.socket.write(this.authorization === undefined ? request : withHeader(request, this.authorization));
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.onFailure = () => undefined;
     this.onReply = () => undefined;
-    const { farewell } = this.conversation;
-    if (farewell === undefined || this.socket.destroyed) {
-      this.socket.destroy();
-      return;
-    }
-    // The server is not done with this connection until it has answered the farewell.
-    const closed = new Promise((resolve) => this.socket.once('close', resolve));
-    this.socket.end(farewell);
-    await closed;
+    this.socket.destroy();
   }
 
   private receive(chunk: Buffer): void {
@@ -124,18 +86,6 @@ export class Connection {
     this.keptBytes = total;
     return this.kept.subarray(0, total);
   }
-}
-
-function connectTo(target: TcpNetConnectOpts & { host: string }, { secrets, certificate }: Endpoint): Socket {
-  if (secrets !== undefined) return connectSecurely(target, credentialsOf(secrets).ca?.());
-  if (certificate === undefined) return connect(target);
-  return connectWithTls({
-    ...target,
-    ca: readFileSync(certificate.ca),
-    cert: readFileSync(certificate.cert),
-    key: readFileSync(certificate.key),
-    ALPNProtocols: ['h2'],
-  }).setNoDelay();
 }
 
 function withHeader(request: Buffer, header: Buffer): Buffer {

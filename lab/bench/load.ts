@@ -53,7 +53,7 @@ async function measure(job: Job): Promise<Measurement> {
   try {
     return await measureOn(connections, job);
   } finally {
-    await Promise.all(connections.map((connection) => connection.close()));
+    for (const connection of connections) connection.close();
   }
 }
 

@@ -1,7 +1,5 @@
 import type { Conversation } from './protocols/conversation.js';
-import { putOverGrpc, rangeOverGrpc, swapOverGrpc } from './protocols/etcdCalls.js';
 import * as http from './protocols/http.js';
-import { setData, syncAndGetData } from './protocols/zookeeper.js';
 
 /**
  * The operations of clients, by name, since a job is sent to another process. Each client has its own key or file to
@@ -12,16 +10,7 @@ const conversations = {
   updatefile: http.updateFile,
   getfileinfomap: http.getFileInfoMap,
   putKey: http.putKey,
-  putValue: http.putValue,
-  swapValue: http.swapValue,
   getKey: http.getKey,
-  putThroughGateway: http.putThroughGateway,
-  rangeThroughGateway: http.rangeThroughGateway,
-  putOverGrpc,
-  rangeOverGrpc,
-  swapOverGrpc,
-  setData,
-  syncAndGetData,
 } satisfies Record<string, (key: string) => Conversation>;
 
 /** An object stands for a PUT of its bytes. */

@@ -5,7 +5,6 @@
 import { Command, Option } from 'commander';
 import { runAndCleanUp } from '../cluster/interrupts.js';
 import { disksOption, linksOption } from '../cluster/unequalServers.js';
-import { comparePeers, type ComparisonSettings } from './comparison.js';
 import { measureFootprint } from './footprint.js';
 import { compareLibraries } from './libraries/main.js';
 import { LoadProcess } from './loadProcess.js';
@@ -13,20 +12,19 @@ import { measureOwnCases, type OwnCaseSettings } from './ownCases.js';
 import { measureRestartPauses } from './restartPauses.js';
 import { wholeNumber, wholeNumbers } from '../kit/flagValues.js';
 
-interface Flags extends Omit<OwnCaseSettings & ComparisonSettings, 'clients'> {
+interface Flags extends Omit<OwnCaseSettings, 'clients'> {
   readonly clients?: readonly number[];
-  readonly peers?: boolean;
   readonly libraries?: boolean;
   readonly cold?: boolean;
   readonly restarts?: number;
   readonly footprint?: number;
 }
 
-function clientsOf({ clients, peers, openLoop }: Flags): readonly number[] {
+function clientsOf({ clients, openLoop }: Flags): readonly number[] {
   if (clients !== undefined) return clients;
   // Enough clients that a call seldom waits for its connection.
   if (openLoop !== undefined) return [64];
-  return peers === true ? [1, 16, 64, 256] : [1, 16, 64];
+  return [1, 16, 64];
 }
 
 async function run(flags: Flags): Promise<string> {
@@ -35,10 +33,10 @@ async function run(flags: Flags): Promise<string> {
   if (flags.restarts !== undefined) return measureRestartPauses(settings, flags.restarts);
   if (flags.footprint !== undefined) return measureFootprint(settings, flags.footprint);
   const load = LoadProcess.start();
-  return flags.peers === true ? comparePeers(settings, load) : measureOwnCases(settings, load);
+  return measureOwnCases(settings, load);
 }
 
-const OTHER_MODES = ['peers', 'libraries', 'restarts', 'footprint'];
+const OTHER_MODES = ['libraries', 'restarts', 'footprint'];
 
 const program = new Command('bench')
   .description('measures clusters of this build on this machine')
@@ -77,18 +75,11 @@ const program = new Command('bench')
   .option('--open-loop <rate>', 'calls per second; latencies are counted from when a call was due', Number)
   .addOption(
     new Option(
-      '--peers',
-      'instead: etcd and ZooKeeper in turn with this build, if they are installed',
-    ).conflicts(['cases', 'values', 'against', 'limited', 'revisions', 'cpuProfile']),
-  )
-  .addOption(
-    new Option(
       '--restarts <n>',
       'instead: the pause in writes during graceful restarts of leaders and followers',
     )
       .argParser(Number)
       .conflicts([
-        'peers',
         'cases',
         'against',
         'secure',
@@ -107,7 +98,6 @@ const program = new Command('bench')
     )
       .argParser(Number)
       .conflicts([
-        'peers',
         'restarts',
         'cases',
         'secure',
@@ -123,14 +113,11 @@ const program = new Command('bench')
     new Option(
       '--libraries',
       'instead: each feature through the libraries and the command, beside clients of etcd; --cases takes the beginnings of names',
-    ).conflicts(['peers', 'restarts', 'footprint', 'values', 'limited', 'revisions', 'openLoop', 'clients']),
+    ).conflicts(['restarts', 'footprint', 'values', 'limited', 'revisions', 'openLoop', 'clients']),
   )
-  .option('--cold', 'with --libraries: the first calls of a new cluster')
-  .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
-  .option('--svg <file>', 'with --peers: a picture of the throughput of writes');
+  .option('--cold', 'with --libraries: the first calls of a new cluster');
 program.parse();
 const flags = program.opts<Flags>();
-if (flags.svg !== undefined && flags.peers !== true) program.error('--svg needs --peers');
 await runAndCleanUp(async () => {
   process.stdout.write(await run(flags));
 });

@@ -18,8 +18,6 @@ function medianColumn(head: string, digits: number, pick: (result: Result) => nu
 
 export const operationColumn: Column = { head: 'operation', isText: true, cell: ({ name }) => name };
 
-export const systemColumn: Column = { head: 'system', isText: true, cell: ({ systemName }) => systemName };
-
 /** Throughput and latency. */
 export function latencyColumns({ openLoop }: RoundSettings): readonly Column[] {
   const clients: Column = { head: 'clients', cell: (_subject, count) => String(count) };

@@ -1,14 +1,13 @@
-// Clients that send any message to a server on this machine, and never retry, reconnect or translate errors.
+// The same messages over gRPC and through the JSON gateway, so that a test can compare the answers. Nothing is retried.
 import { Agent, request as httpRequest } from 'node:http';
-import { connect, constants, type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2';
+import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { createInterface } from 'node:readline';
 import { atEnd } from '../cluster/cluster.js';
+import { framed, onMessages, RawGrpc } from '../cluster/rawGrpc.js';
 import { within } from '../cluster/waiting.js';
 import { declarationOf, mapScalars, recodeBytes, type Message } from './messages.js';
 
 const ANSWER_MS = 30_000;
-export const PREFIX_BYTES = 5;
-export const GRPC_HEADERS = { ':method': 'POST', 'content-type': 'application/grpc', te: 'trailers' };
 
 /** The responses of one call. An error is the last response. */
 class Responses {
@@ -64,16 +63,14 @@ export abstract class RawClient {
 }
 
 export class GrpcClient extends RawClient {
-  private readonly session: ClientHttp2Session;
+  private readonly connection: RawGrpc;
 
   constructor(
     port: number,
     private readonly metadata: Readonly<Record<string, string>> = {},
   ) {
     super();
-    // The streams report the errors of their session.
-    this.session = connect(`http://127.0.0.1:${port}`).on('error', () => undefined);
-    atEnd(() => this.session.destroy());
+    this.connection = new RawGrpc(port);
   }
 
   begin(method: string, request: Message): GrpcStream {
@@ -85,22 +82,13 @@ export class GrpcClient extends RawClient {
   open(method: string): GrpcStream {
     const { grpcPath, request, response } = declarationOf(method);
     const responses = new Responses(method);
-    const stream = this.session.request({ ...GRPC_HEADERS, ':path': grpcPath, ...this.metadata });
+    const stream = this.connection.open(grpcPath, this.metadata);
     const onStatus = ({ 'grpc-status': code = '0', 'grpc-message': text }: IncomingHttpHeaders): void => {
       if (code !== '0') responses.add({ failed: `${String(code)} ${decodeURIComponent(String(text))}` });
     };
-    let bytes = Buffer.alloc(0);
-    stream.on('data', (chunk: Buffer) => {
-      bytes = Buffer.concat([bytes, chunk]);
-      while (bytes.length >= PREFIX_BYTES && bytes.length >= PREFIX_BYTES + bytes.readUInt32BE(1)) {
-        const end = PREFIX_BYTES + bytes.readUInt32BE(1);
-        const message = response.toObject(response.decode(bytes.subarray(PREFIX_BYTES, end)), {
-          longs: String,
-          bytes: String,
-        });
-        responses.add(mapScalars(message, (value) => (value && value !== '0' ? value : undefined)));
-        bytes = bytes.subarray(end);
-      }
+    onMessages(stream, (bytes) => {
+      const message = response.toObject(response.decode(bytes), { longs: String, bytes: String });
+      responses.add(mapScalars(message, (value) => (value && value !== '0' ? value : undefined)));
     });
     stream
       .on('response', onStatus)
@@ -112,10 +100,8 @@ export class GrpcClient extends RawClient {
       cancel: () => stream.close(constants.NGHTTP2_CANCEL),
       send: (message, isLast = false) => {
         const body = request.encode(request.fromObject(recodeBytes(message, 'latin1', 'base64'))).finish();
-        const frame = Buffer.concat([Buffer.alloc(PREFIX_BYTES), body]);
-        frame.writeUInt32BE(body.length, 1);
-        if (isLast) stream.end(frame);
-        else stream.write(frame);
+        if (isLast) stream.end(framed(body));
+        else stream.write(framed(body));
       },
       pause: () => {
         stream.pause();

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { KvConnection } from '../../lab/bench/capacity/kvConnection.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
+import { RawGrpc } from '../../lab/cluster/rawGrpc.js';
 import { valueOfBytes } from '../../src/protocol/valueInput.js';
 import { anyBytes, anyText } from '../support/anyValue.js';
 import { SEED } from '../support/seed.js';
@@ -15,7 +15,7 @@ type Stored = Readonly<{ value: string; encoding?: 'base64' }>;
 
 /** One server through each of its APIs. */
 function apisOf(cluster: Cluster, id: number) {
-  const grpc = new KvConnection(cluster.port(id));
+  const grpc = new RawGrpc(cluster.port(id));
   const send = async (method: string, path: string, body: Buffer | string | null) => {
     const headers = { 'Content-Type': 'application/json', 'SurfStore-Forward': '1' };
     const response = await fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, { method, headers, body });
@@ -33,7 +33,7 @@ function apisOf(cluster: Cluster, id: number) {
     post,
     ofBytes: [
       (key, bytes) => send('PUT', `/values/${key}`, bytes),
-      (key, value) => grpc.call('KV/Put', { key: Buffer.from(key), value }),
+      (key, value) => grpc.ask('KV/Put', { key: Buffer.from(key), value }),
       (key, bytes) => post('/v3/kv/put', { key: btoa(key), value: bytes.toString('base64') }),
       (key, bytes) => post('/transactions', { steps: [{ key, ...inBase64(bytes) }] }),
     ] satisfies Put<Buffer>[],
@@ -47,7 +47,7 @@ function apisOf(cluster: Cluster, id: number) {
     ] satisfies Put<string>[],
     async expectValue(key: string, stored: Stored) {
       const bytes = Buffer.from(stored.value, stored.encoding).toString('base64');
-      const { kvs } = await grpc.call('KV/Range', { key: Buffer.from(key) });
+      const { kvs } = await grpc.ask('KV/Range', { key: Buffer.from(key) });
       expect(Buffer.from(kvs[0].value ?? '').toString('base64'), key).to.equal(bytes);
       expect((await send('GET', `/values/${key}`, null)).toString('base64')).to.equal(bytes);
       expect((await post('/v3/kv/range', { key: btoa(key) })).kvs[0].value ?? '').to.equal(bytes);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import type { Answer } from '../../cluster/rawGrpc.js';
 import { Prng } from '../../kit/prng.js';
-import type { Answer } from './kvConnection.js';
 
 const VALUE_BYTES = { min: 2_000, max: 5_000 };
 /** With larger transactions, the 5,000 entries that etcd keeps in memory would inflate its figures. */

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import type { Program } from '../../cluster/program.js';
+import { RawGrpc } from '../../cluster/rawGrpc.js';
 import { until } from '../../cluster/waiting.js';
 import { checkServers } from '../../robustness/checks/servers.js';
 import type { Contender } from './contenders.js';
-import { KvConnection } from './kvConnection.js';
 import { diskBytes } from '../../cluster/usage.js';
 
 /** The limit for any one wait. A start with gigabytes of data takes minutes on a busy machine. */
@@ -13,16 +13,20 @@ const PATIENCE_MS = 600_000;
 export class Servers {
   readonly ids: readonly number[];
   readonly peaks = { memoryMib: 0, diskMib: 0 };
-  private readonly connections: readonly KvConnection[];
+  private readonly connections = new Map<number, RawGrpc>();
   private readonly processes = new Map<number, Program>();
 
   constructor(private readonly contender: Contender) {
     this.ids = [...contender.ports.keys()];
-    this.connections = contender.ports.map((port) => new KvConnection(port));
   }
 
-  connection(id: number): KvConnection {
-    return this.connections[id] ?? assert.fail(`there is no server ${id}`);
+  /** A connection that the server has closed is replaced. */
+  connection(id: number): RawGrpc {
+    const known = this.connections.get(id);
+    if (known !== undefined && !known.session.closed && !known.session.destroyed) return known;
+    const connection = new RawGrpc(this.contender.ports[id] ?? assert.fail(`there is no server ${id}`));
+    this.connections.set(id, connection);
+    return connection;
   }
 
   start(id: number): Promise<void> {
@@ -32,7 +36,7 @@ export class Servers {
 
   /** Waits until the server answers a linearizable read. */
   async untilCaughtUp(id: number): Promise<void> {
-    const read = (): Promise<unknown> => this.connection(id).call('KV/Range', { key: Buffer.from('any') });
+    const read = (): Promise<unknown> => this.connection(id).ask('KV/Range', { key: Buffer.from('any') });
     await until(`server ${id} answers a read`, () => read().catch(() => false), PATIENCE_MS);
   }
 
@@ -49,7 +53,7 @@ export class Servers {
     const find = async () => {
       for (const id of this.processes.keys()) {
         const status = await this.connection(id)
-          .call('Maintenance/Status')
+          .ask('Maintenance/Status')
           .catch(() => undefined);
         if (status !== undefined && status.leader === status.header.member_id)
           return { id, term: Number(status.raftTerm), index: Number(status.raftIndex) };

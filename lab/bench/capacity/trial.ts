@@ -124,7 +124,7 @@ export class Trial {
     await forEachOf(Array(data.batches).keys(), READERS, async (batch) => {
       const hasValues = readsAllValues || batch % SAMPLED_BATCHES === 0;
       const request = { ...data.range(batch), serializable: true, keys_only: !hasValues };
-      data.check(batch, (await servers.connection(id).call('KV/Range', request)).kvs, hasValues);
+      data.check(batch, (await servers.connection(id).ask('KV/Range', request)).kvs, hasValues);
     }).catch((cause: unknown) => {
       throw new Error(`server ${id}: ${messageOf(cause)}`, { cause });
     });

@@ -71,7 +71,7 @@ export class Writers {
     // If this compaction fails, the next one makes up for it.
     await this.servers
       .connection(this.leader)
-      .call('KV/Compact', { revision })
+      .ask('KV/Compact', { revision })
       .catch(() => undefined);
   }
 
@@ -79,7 +79,7 @@ export class Writers {
     const endsAt = performance.now() + RETRY_MS;
     for (;;) {
       try {
-        return (await this.servers.connection(this.leader).call(method, request)).header.revision;
+        return (await this.servers.connection(this.leader).ask(method, request)).header.revision;
       } catch (cause) {
         if (performance.now() > endsAt)
           throw new Error(`server ${this.leader} refuses a write: ${messageOf(cause)}`, { cause });

@@ -1,24 +1,16 @@
 import { freePorts } from '../../../src/wire/net/freePorts.js';
 import type { System } from '../results.js';
-import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BenchTls } from '../cluster.js';
 import { startRelay } from '../conditions.js';
-import { Connection } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
-import { putOverGrpc } from '../protocols/etcdCalls.js';
 import { temporaryFolder } from '../../cluster/cluster.js';
 import { HOST, peerSystem } from './peerServers.js';
 import { Program } from '../../cluster/program.js';
+import { RawGrpc } from '../../cluster/rawGrpc.js';
 
 const BINARY = 'etcd';
-
-/** Why etcd cannot be measured here; undefined when it can. */
-export function whyNoEtcd(): string | undefined {
-  return spawnSync(BINARY, ['--version']).status === 0
-    ? undefined
-    : `there is no ${BINARY} on PATH (Debian: etcd-server)`;
-}
 
 /**
  * Starts etcd with default settings. Resolves when it has a leader and {@link BENCH_KEY} has a value.
@@ -46,11 +38,22 @@ export async function startEtcdCluster(
       ...(tls === undefined ? [] : tlsFlags(tls)),
     ]),
     port: ports[2 * id] ?? 0,
-    ...(tls && { host: 'localhost', certificate: { ...tls.client, ca: join(tls.folder, 'ca.crt') } }),
+    ...(tls && { host: 'localhost' }),
   }));
   const system = peerSystem(members, (port) => leads(metricsPorts[ports.indexOf(port) / 2] ?? 0));
-  await Connection.exchange((await system.roles()).leader, putOverGrpc(BENCH_KEY), 1);
+  await putFirstKey((await system.roles()).leader.port, tls);
   return system;
+}
+
+async function putFirstKey(port: number, tls: BenchTls | undefined): Promise<void> {
+  const login = tls && {
+    ca: readFileSync(join(tls.folder, 'ca.crt')),
+    cert: readFileSync(tls.client.cert),
+    key: readFileSync(tls.client.key),
+  };
+  const client = new RawGrpc(port, login);
+  await client.ask('KV/Put', { key: Buffer.from(BENCH_KEY), value: Buffer.alloc(300, 'v') });
+  client.session.close();
 }
 
 /**

@@ -1,19 +1,4 @@
-import {
-  STEPS_MAX,
-  type ChangePage,
-  type KeyRecord,
-  type TransactionOutcome,
-} from '../../../src/protocol/records.js';
-import {
-  BENCH_KEY,
-  LISTED_PREFIX,
-  listedKey,
-  VALUE_BYTES,
-  valueOf,
-  WATCHED_KEY,
-  type Conversation,
-  type FeedProtocol,
-} from './conversation.js';
+import { BENCH_KEY, type Conversation } from './conversation.js';
 
 /** The length of `HTTP/1.1 200`. */
 const STATUS_LINE_LENGTH = 12;
@@ -25,16 +10,16 @@ const BODY_BYTES_CHECKED = 400;
 const HASHES = ['a', 'b', 'c'].map((digit) => digit.repeat(64));
 
 /** Requests over HTTP/1.1 on a connection that stays open; a reply is checked for a word that it must contain. */
-export class HttpConversation implements Conversation {
+class HttpConversation implements Conversation {
   private calls = 0;
 
   /**
    * @param requestOf the request of a call, counted from 1
-   * @param expected a part of the status line, or of the beginning of the body, of every good reply; or a check of the body
+   * @param expected a part of the status line, or of the beginning of the body, of every good reply
    */
   constructor(
     private readonly requestOf: (call: number) => Buffer,
-    private readonly expected: string | ((body: string) => boolean),
+    private readonly expected: string,
   ) {}
 
   nextRequest(): Buffer {
@@ -53,8 +38,6 @@ export class HttpConversation implements Conversation {
   takeReply(reply: Buffer): boolean {
     const bodyStart = reply.indexOf(HEAD_END) + HEAD_END.length;
     const status = reply.toString('latin1', 0, STATUS_LINE_LENGTH);
-    if (typeof this.expected === 'function')
-      return status.endsWith('200') && this.expected(reply.toString('utf8', bodyStart));
     return `${status}\n${reply.toString('latin1', bodyStart, bodyStart + BODY_BYTES_CHECKED)}`.includes(
       this.expected,
     );
@@ -85,12 +68,11 @@ export function ping(): Conversation {
 
 /** Writes a short list under a key: as many characters as the hash list of an update. */
 export function putKey(key: string): Conversation {
-  return put(key, (call) => [...HASHES, String(call)]);
-}
-
-/** Writes a list of one string of 300 bytes under a key. */
-export function putValue(key: string): Conversation {
-  return put(key, (call) => [valueOf(call)]);
+  const bodyOf = (call: number): string => JSON.stringify({ type: 'PUT', value: [...HASHES, String(call)] });
+  return new HttpConversation(
+    (call) => post(`/keys/${key}`, 'application/json', bodyOf(call)),
+    'HTTP/1.1 204',
+  );
 }
 
 /** Writes these bytes at `/values`. */
@@ -105,79 +87,6 @@ export function getKey(): Conversation {
   return new HttpConversation(() => request, '["');
 }
 
-/** Transactions that write to one key, each on the condition that the key has the revision of the write before. */
-export function swapValue(key: string): Conversation {
-  let ifRevision: number | undefined;
-  return new HttpConversation(
-    (call) => postJson('/transactions', { steps: [{ key, ifRevision, value: valueOf(call) }] }),
-    (body) => {
-      const outcome = JSON.parse(body) as TransactionOutcome;
-      if (outcome.applied) ifRevision = outcome.revision;
-      return outcome.applied;
-    },
-  );
-}
-
-export const ownFeed: FeedProtocol = {
-  fill: (keys) => {
-    const stepsOf = (call: number): object[] =>
-      Array.from({ length: STEPS_MAX }, (_, offset) => (call - 1) * STEPS_MAX + offset)
-        .filter((number) => number < keys)
-        .map((number) => ({ key: listedKey(number), value: valueOf(number) }));
-    const conversation = new HttpConversation(
-      (call) => postJson('/transactions', { steps: stepsOf(call) }),
-      '"applied":true',
-    );
-    return [conversation, Math.ceil(keys / STEPS_MAX)];
-  },
-  list: (limit, progress) =>
-    feed({ prefix: LISTED_PREFIX, limit }, ({ records, more }) => {
-      progress.listed += records.filter(({ value }) => (value as string).length === VALUE_BYTES).length;
-      progress.more = more;
-      return true;
-    }),
-  write: () => putValue(WATCHED_KEY),
-  watch: () =>
-    feed({ prefix: WATCHED_KEY, wait_ms: 10_000 }, ({ records }, isFirst) => isFirst || records.length > 0),
-};
-
-function feed(
-  query: object,
-  accepts: (page: ChangePage<KeyRecord>, isFirst: boolean) => boolean,
-): Conversation {
-  let cursor: string | undefined;
-  return new HttpConversation(
-    () => postJson('/feed', { of: 'keys', ...query, cursor }),
-    (body) => {
-      const page = JSON.parse(body) as ChangePage<KeyRecord>;
-      const isFirst = cursor === undefined;
-      ({ cursor } = page);
-      return accepts(page, isFirst);
-    },
-  );
-}
-
-/** Writes to one key of etcd through its JSON gateway, which takes keys and values as base64. */
-export function putThroughGateway(key: string): Conversation {
-  return new HttpConversation(
-    (call) => gatewayRequest('put', { key: base64(key), value: base64(valueOf(call)) }),
-    '"revision"',
-  );
-}
-
-/** Linearizable reads of {@link BENCH_KEY} from etcd through its JSON gateway. */
-export function rangeThroughGateway(): Conversation {
-  const request = gatewayRequest('range', { key: base64(BENCH_KEY) });
-  return new HttpConversation(() => request, `"value":"${base64('vvv')}`);
-}
-
-function put(key: string, valueOfCall: (call: number) => readonly string[]): Conversation {
-  return new HttpConversation(
-    (call) => postJson(`/keys/${key}`, { type: 'PUT', value: valueOfCall(call) }),
-    'HTTP/1.1 204',
-  );
-}
-
 function methodCall(name: string, params: string): Buffer {
   return post(
     '/RPC2',
@@ -186,19 +95,7 @@ function methodCall(name: string, params: string): Buffer {
   );
 }
 
-function gatewayRequest(method: 'put' | 'range', body: object): Buffer {
-  return postJson(`/v3/kv/${method}`, body);
-}
-
-function postJson(path: string, body: object): Buffer {
-  return post(path, 'application/json', JSON.stringify(body));
-}
-
 function post(path: string, contentType: string, body: string): Buffer {
   const head = `POST ${path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: ${contentType}\r\n`;
   return Buffer.from(`${head}Content-Length: ${Buffer.byteLength(body)}${HEAD_END}${body}`);
-}
-
-function base64(text: string): string {
-  return Buffer.from(text).toString('base64');
 }

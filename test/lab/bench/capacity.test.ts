@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { BATCH_BYTES, DataSet } from '../../../lab/bench/capacity/dataSet.js';
-import type { Answer } from '../../../lab/bench/capacity/kvConnection.js';
+import type { Answer } from '../../../lab/cluster/rawGrpc.js';
 import { stopEverything, temporaryFile } from '../../../lab/cluster/cluster.js';
 import { readPod } from '../../../lab/cluster/pod.js';
 

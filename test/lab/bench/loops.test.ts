@@ -29,7 +29,7 @@ describe('the loops of the benchmark', () => {
   });
 
   afterEach(async () => {
-    await connection.close();
+    connection.close();
     await new Promise((resolve) => server.close(resolve));
   });
 
