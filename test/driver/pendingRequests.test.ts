@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../src/protocol/errors.js';
 import { PendingRequests } from '../../src/driver/pendingRequests.js';
-import { entryOf } from '../support/coreHarness.js';
+import { entryOf } from '../support/coreMessages.js';
 
 /** The current state of a promise. */
 async function stateOf(promise: Promise<unknown>): Promise<unknown> {

@@ -8,7 +8,7 @@ import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { nothingStored } from '../../src/driver/storage.js';
 import type { SendOutcome } from '../../src/driver/transport.js';
-import { entriesOf } from '../support/coreHarness.js';
+import { entriesOf } from '../support/coreMessages.js';
 import { noSnapshots, ManualTicker } from '../support/manualParts.js';
 import { ManualStorage } from '../support/manualStorage.js';
 

@@ -6,7 +6,7 @@ import type { Entry, RequestMessage, ResponseMessage, Snapshot } from '../../src
 import type { CommandResult } from '../../src/protocol/command.js';
 import { encodeUpdateFile } from '../../lab/sim/commandTexts.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { append, chunkOf, heartbeat, requestVote } from '../support/coreHarness.js';
+import { append, chunkOf, heartbeat, requestVote } from '../support/coreMessages.js';
 import { ManualDefer, ManualTicker } from '../support/manualParts.js';
 import { viewsKept } from '../support/viewsKept.js';
 import { ManualStorage } from '../support/manualStorage.js';

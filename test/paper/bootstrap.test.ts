@@ -1,17 +1,17 @@
 import { expect } from 'chai';
-import { accept, append } from '../support/coreHarness.js';
-import { from, Server } from '../support/directories.js';
-import { MembershipCluster } from '../support/membershipCluster.js';
+import { accept, append } from '../support/coreMessages.js';
+import { from, withDirectory } from '../support/directories.js';
+import { CoreCluster } from '../support/coreCluster.js';
 
 /** Server 0 is elected by these processes, none of which has received its first entry. */
-function elected(cluster: MembershipCluster, names: string, name = '0'): MembershipCluster {
+function elected(cluster: CoreCluster, names: string, name = '0'): CoreCluster {
   cluster.elect(name, names, () => cluster.at(name).status.role === 'leader');
   return cluster;
 }
 
 describe('the first configuration', () => {
   it('F1: a directory with --join neither votes nor is named, and is promoted later', () => {
-    const cluster = new MembershipCluster(3);
+    const cluster = new CoreCluster(3);
     cluster.start('1b', { joins: true });
     expect([cluster.elect('0', '0 1b'), cluster.elect('1b', '0 1b 2')]).to.deep.equal([false, false]);
     expect(elected(cluster, '0 1b 2').at('0').members).to.equal('0 _ 2');
@@ -20,12 +20,12 @@ describe('the first configuration', () => {
   });
 
   it('F2: names the directories that have voted or were seen', () => {
-    expect(elected(new MembershipCluster(3), '0 1 2').at('0').members).to.equal('0 1 2');
-    expect(elected(new MembershipCluster(3), '0 1').at('0').members).to.equal('0 1 _');
+    expect(elected(new CoreCluster(3), '0 1 2').at('0').members).to.equal('0 1 2');
+    expect(elected(new CoreCluster(3), '0 1').at('0').members).to.equal('0 1 _');
   });
 
   it('F2: names the directory whose vote was counted, not a second process of its server', () => {
-    const server = new Server(0, null, [], { servers: [0, 1, 2, 3] });
+    const server = withDirectory({ id: 0, config: { servers: [0, 1, 2, 3] } });
     server.step({ type: 'campaign' });
     const answer = (
       type: 'preVoteResponse' | 'requestVoteResponse',
@@ -49,13 +49,13 @@ describe('the first configuration', () => {
   });
 
   it('F2: counts before its commit, so a directory that it does not name commits nothing', () => {
-    const cluster = elected(new MembershipCluster(3), '0 1');
+    const cluster = elected(new CoreCluster(3), '0 1');
     cluster.run('0 2');
     expect([cluster.at('0').status.commitIndex, cluster.at('2').status.lastIndex]).to.deep.equal([0, 0]);
   });
 
   it('F3: a bound directory refuses another cluster', () => {
-    const cluster = MembershipCluster.running(3);
+    const cluster = CoreCluster.running(3);
     for (const name of ['0b', '1b']) cluster.start(name);
     cluster.elect('0b', '0b 1b');
     cluster.run('0b 1b 2');
@@ -68,8 +68,8 @@ describe('the first configuration', () => {
 
   describe('F4: a log with the first entry of another cluster is dropped, although index and term are equal', () => {
     /** 0 has bootstrapped with 1, and has lost its disk. 0b is elected by 2 in the same term. */
-    function twice(): MembershipCluster {
-      const cluster = new MembershipCluster(3);
+    function twice(): CoreCluster {
+      const cluster = new CoreCluster(3);
       cluster.elect('0', '0 1', () => cluster.at('1').status.lastIndex === 1);
       cluster.start('0b');
       return cluster;
@@ -95,8 +95,8 @@ describe('the first configuration', () => {
 
   describe('F5: directories that are not bound commit only the first entry', () => {
     /** Server 1 has stored the first entry and a write, and its acknowledgement has bound the leader. */
-    function justBound(): { cluster: MembershipCluster; isCommitted: () => boolean } {
-      const cluster = elected(new MembershipCluster(3), '0 1');
+    function justBound(): { cluster: CoreCluster; isCommitted: () => boolean } {
+      const cluster = elected(new CoreCluster(3), '0 1');
       const isCommitted = cluster.write('0');
       const entries = [1, 2].map((index) => cluster.at('0').core.entryAt(index) ?? expect.fail());
       const id = cluster.at('0').status.configuration.cluster;
@@ -120,9 +120,9 @@ describe('the first configuration', () => {
     });
 
     it('the leader counts itself only once its binding is durable', () => {
-      const cluster = elected(new MembershipCluster(3), '0 1');
+      const cluster = elected(new CoreCluster(3), '0 1');
       const isCommitted = cluster.write('0');
-      cluster.at('0').isDiskHeld = true;
+      cluster.at('0').isDiskFast = false;
       cluster.run('0 1');
       expect([cluster.at('1').status.lastIndex, isCommitted()]).to.deep.equal([2, false]);
       cluster.at('0').flush();

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { accept, append, only } from '../support/coreHarness.js';
-import { from, leader, member, Server } from '../support/directories.js';
-import { MembershipCluster } from '../support/membershipCluster.js';
+import { accept, append, only } from '../support/coreMessages.js';
+import { from, leader, member, withDirectory } from '../support/directories.js';
+import { CoreCluster } from '../support/coreCluster.js';
 
 const inMemory = { cluster: null, directory: '', starts: 0, run: '' } as const;
 
@@ -12,7 +12,7 @@ describe('a server without a data directory', () => {
   ])
     describe(`beside ${title}`, () => {
       it('elects nobody', () => {
-        const server = new Server(0, identity);
+        const server = withDirectory({ id: 0, identity });
         server.step({ type: 'campaign' });
         const vote = { from: 1, to: 0, term: 1, granted: true } as const;
         server.receive(from({ type: 'preVoteResponse', ...vote }, inMemory));
@@ -20,18 +20,18 @@ describe('a server without a data directory', () => {
       });
 
       it('is not followed as a leader, and raises no term', () => {
-        const server = new Server(0, identity);
+        const server = withDirectory({ id: 0, identity });
         const entries = [{ term: 5, index: 1, kind: 'noop', command: '' }] as const;
-        const { all } = server.receive(from(append({ id: 0, term: 5 }, 1, { entries }), inMemory));
-        expect(only(all, 'refusal').reason).to.equal('cluster');
+        const { messages } = server.receive(from(append({ id: 0, term: 5 }, 1, { entries }), inMemory));
+        expect(only(messages, 'refusal').reason).to.equal('cluster');
         expect(server.core.status).to.include({ term: 0, lastIndex: 0, leader: null });
       });
     });
 
   it('acknowledges no entry, and is a voter again as soon as it has its directory back', () => {
     const server = leader();
-    const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
-    const answer = { ...accept(only(all, 'appendEntries', 1)), matchIndex: 2 };
+    const { messages } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
+    const answer = { ...accept(only(messages, 'appendEntries', 1)), matchIndex: 2 };
     server.receive(from(answer, inMemory));
     expect(server.core.status.commitIndex).to.equal(1);
     server.receive(from(answer, { directory: 'd1', starts: 2 }));
@@ -39,7 +39,7 @@ describe('a server without a data directory', () => {
   });
 
   it('leaves two new directories a cluster with a configuration, in which its slot is vacant', () => {
-    const cluster = new MembershipCluster(3);
+    const cluster = new CoreCluster(3);
     cluster.start('2b', { hasDirectory: false });
     cluster.elect('0', '0 1 2b');
     cluster.run('0 1 2b');
@@ -51,7 +51,7 @@ describe('a server without a data directory', () => {
   });
 
   it('is no longer reported by a new directory once that has joined a cluster', () => {
-    const server = new Server(0);
+    const server = withDirectory({ id: 0 });
     server.receive(from(append({ id: 0, term: 1 }, 1), inMemory));
     expect([...server.core.status.mismatches]).to.deep.equal([[1, 'peerDiskless']]);
     server.receive(from(append({ id: 0, term: 1 }, 2), {}));
@@ -59,7 +59,7 @@ describe('a server without a data directory', () => {
   });
 
   it('forms a cluster with others in memory, and both sides report the server with a directory', () => {
-    const cluster = new MembershipCluster(3, { hasDirectory: false });
+    const cluster = new CoreCluster(3, { hasDirectory: false });
     cluster.start('2b', { hasDirectory: true });
     cluster.elect('0', '0 1 2b');
     cluster.run('0 1 2b');

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RequestedChange } from '../../src/raft/membership/configuration.js';
-import { append, heartbeat, only, requestVote } from '../support/coreHarness.js';
+import { append, heartbeat, only, requestVote } from '../support/coreMessages.js';
 import { from } from '../support/directories.js';
-import { MembershipCluster } from '../support/membershipCluster.js';
+import { CoreCluster } from '../support/coreCluster.js';
 
 const add = (id: number): RequestedChange => ({ kind: 'add', id, address: `host${id}:1` });
 const remove = (id: number): RequestedChange => ({ kind: 'remove', id });
@@ -13,7 +13,7 @@ const move = (id: number): RequestedChange => ({ kind: 'move', id, address: 'els
 const UNTIL_REFUSED = 11;
 
 /** The configurations in the log of a process, from its entry `first` on. */
-function changesAt(cluster: MembershipCluster, name: string, first: number): string[] {
+function changesAt(cluster: CoreCluster, name: string, first: number): string[] {
   const { core, status } = cluster.at(name);
   return Array.from({ length: status.lastIndex - first + 1 }, (_, offset) => core.entryAt(first + offset))
     .filter((entry) => entry?.kind === 'configuration')
@@ -21,8 +21,8 @@ function changesAt(cluster: MembershipCluster, name: string, first: number): str
 }
 
 /** Three servers, of which 2 was replaced by 2b. The process of 2 lives on, and knows nothing of that. */
-function replaced(): MembershipCluster {
-  const cluster = MembershipCluster.running(3);
+function replaced(): CoreCluster {
+  const cluster = CoreCluster.running(3);
   cluster.start('2b');
   cluster.run('0 1 2b');
   expect(cluster.at('0').members).to.equal('0 1 2b');
@@ -30,8 +30,8 @@ function replaced(): MembershipCluster {
 }
 
 /** Three voters and the learner 3, whose promotion only the leader has in its log. */
-function promoting(): MembershipCluster {
-  const cluster = MembershipCluster.running(3);
+function promoting(): CoreCluster {
+  const cluster = CoreCluster.running(3);
   cluster.start('3', { joins: true });
   cluster.change('0', add(3));
   cluster.run('0 1 2');
@@ -42,7 +42,7 @@ function promoting(): MembershipCluster {
 
 describe('dissertation, chapter 4: membership changes', () => {
   it('grows from one server to five, shrinks to one, and commits at every size', () => {
-    const cluster = MembershipCluster.running(1);
+    const cluster = CoreCluster.running(1);
     const names = ['0'];
     for (const id of [1, 2, 3, 4]) {
       cluster.start(String(id), { joins: true });
@@ -63,7 +63,7 @@ describe('dissertation, chapter 4: membership changes', () => {
   });
 
   it('gives the number of a removed server to a new one', () => {
-    const cluster = MembershipCluster.running(3);
+    const cluster = CoreCluster.running(3);
     cluster.change('0', remove(1));
     cluster.run('0 2');
     cluster.start('1b', { joins: true });
@@ -75,7 +75,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C1: only the named directory counts', () => {
     it('another directory grants no vote', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       const other = cluster.start('2b');
       const { cluster: id } = cluster.at('0').status;
       const granted = (addressee: string): boolean => {
@@ -94,7 +94,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
     it('a vote from another directory is not counted, even if it is granted', () => {
       const roleAfter = (type: 'preVoteResponse' | 'requestVoteResponse', directory: string): string => {
-        const cluster = MembershipCluster.running(3);
+        const cluster = CoreCluster.running(3);
         const candidate = cluster.at('1');
         const wanted = type === 'preVoteResponse' ? 'preCandidate' : 'candidate';
         cluster.elect('1', '1 2', () => candidate.status.role === wanted);
@@ -116,7 +116,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('another directory commits nothing, confirms no read, and accepts no conditional commit', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.start('2b');
       cluster.run('0 2b');
       const isCommitted = cluster.write('0');
@@ -127,7 +127,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('another directory does not believe a conditional commit that was meant for the named one', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       const other = cluster.start('2b');
       const sender = { cluster: cluster.at('0').status.cluster, configuration: 1 };
       const entries = [cluster.at('0').core.entryAt(1) ?? expect.fail()];
@@ -137,7 +137,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('the leader forgets the match index when another directory answers', () => {
-      const cluster = MembershipCluster.running(5);
+      const cluster = CoreCluster.running(5);
       cluster.start('4b');
       const isCommitted = cluster.write('0');
       cluster.run('0 4b');
@@ -159,7 +159,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a server without a directory follows the log, but never votes, campaigns, or is promoted', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       const isCommitted = cluster.write('0');
       cluster.run('0 1');
       const inMemory = cluster.start('1m', { hasDirectory: false });
@@ -179,7 +179,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('two servers without directories do not lead the third', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       for (const name of ['0m', '1m']) cluster.start(name, { hasDirectory: false });
       for (const name of ['0m', '1m', '0m']) cluster.elect(name, '0m 1m');
       const leader = cluster.at('0m').status.role === 'leader' ? '0m' : '1m';
@@ -191,7 +191,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C2: the receiver does not consult its own configuration', () => {
     it('a server votes although it does not know of its promotion', () => {
-      const cluster = MembershipCluster.running(1);
+      const cluster = CoreCluster.running(1);
       cluster.start('1', { joins: true });
       cluster.change('0', add(1));
       cluster.run('0 1', () => cluster.at('0').members === '0 1');
@@ -202,7 +202,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a server votes for, and follows, a server that it does not list', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.start('3', { joins: true });
       cluster.change('0', add(3));
       cluster.run('0 1 3');
@@ -214,7 +214,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C3: only a named directory campaigns', () => {
     it('a new directory with the whole log is not elected in place of the named one', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.start('2b');
       cluster.run('0 2b');
       expect([cluster.at('2b').members, cluster.elect('2b', '1 2b')]).to.deep.equal(['0 1 2', false]);
@@ -222,10 +222,7 @@ describe('dissertation, chapter 4: membership changes', () => {
   });
 
   describe('C4: the newest configuration in the log counts', () => {
-    const kinds: Record<
-      string,
-      [start: (cluster: MembershipCluster) => string, before: string, after: string]
-    > = {
+    const kinds: Record<string, [start: (cluster: CoreCluster) => string, before: string, after: string]> = {
       'a new learner': [(cluster) => (cluster.change('0', add(3)), '0 1 2'), '0 1 2', '0 1 2 (3)'],
       'a removal': [(cluster) => (cluster.change('0', remove(2)), '0 1 2'), '0 1 2', '0 1'],
       'a move': [(cluster) => (cluster.change('0', move(2)), '0 1 2'), '0 1 2', '0 1 2'],
@@ -243,8 +240,8 @@ describe('dissertation, chapter 4: membership changes', () => {
     };
     for (const [kind, [start, before, after]] of Object.entries(kinds)) {
       /** Only the leader has the entry. */
-      const appended = (): { cluster: MembershipCluster; index: number; names: string } => {
-        const cluster = MembershipCluster.running(3);
+      const appended = (): { cluster: CoreCluster; index: number; names: string } => {
+        const cluster = CoreCluster.running(3);
         const names = start(cluster);
         const { index } = cluster.at('0').status.configuration;
         cluster.run(names, () => cluster.at('0').status.configuration.index > index);
@@ -285,7 +282,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     }
 
     it('a follower takes the configuration from a snapshot', () => {
-      const cluster = MembershipCluster.running(5);
+      const cluster = CoreCluster.running(5);
       cluster.change('0', remove(4));
       cluster.run('0 1 2');
       cluster.at('0').compact();
@@ -304,7 +301,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a removed server no longer confirms a read that began before its removal', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.change('0', remove(2));
       cluster.run('0 1', () => cluster.at('0').members === '0 1');
       const read = cluster.read('0');
@@ -315,7 +312,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('votes that were requested under one configuration are not counted under another', () => {
-      const cluster = MembershipCluster.running(5);
+      const cluster = CoreCluster.running(5);
       const candidate = cluster.at('4');
       cluster.elect('4', '2 3 4', () => candidate.status.role === 'candidate');
       const { cluster: id, configuration } = candidate.status;
@@ -339,29 +336,29 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C5: one change at a time', () => {
     it('a change waits for the commit of the one before', () => {
-      const cluster = MembershipCluster.running(5);
+      const cluster = CoreCluster.running(5);
       cluster.change('0', remove(4));
       cluster.run('0 1 2', () => cluster.at('0').members === '0 1 2 3');
-      for (const name of ['1', '2']) cluster.at(name).isDiskHeld = true;
+      for (const name of ['1', '2']) cluster.at(name).isDiskFast = false;
       const second = cluster.change('0', remove(3));
       cluster.run('0 1 2');
       expect([second(), cluster.at('0').members]).to.deep.equal([undefined, '0 1 2 3']);
-      for (const name of ['1', '2']) cluster.at(name).isDiskHeld = false;
+      for (const name of ['1', '2']) cluster.at(name).isDiskFast = true;
       cluster.run('0 1 2');
       expect(cluster.at('0').members).to.equal('0 1 2');
     });
 
     it('a change waits for a commit in the term of its leader', () => {
-      const cluster = MembershipCluster.running(4);
+      const cluster = CoreCluster.running(4);
       cluster.elect('1', '1 2 3', () => cluster.at('1').status.role === 'leader');
-      for (const name of ['2', '3']) cluster.at(name).isDiskHeld = true;
+      for (const name of ['2', '3']) cluster.at(name).isDiskFast = false;
       cluster.change('1', remove(0));
       cluster.run('1 2 3');
       expect(cluster.at('1').members).to.equal('0 1 2 3');
     });
 
     it('a change waits during a leadership transfer, and is then redirected', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.at('0').step({ type: 'handOver', to: 1 });
       const outcome = cluster.change('0', remove(2));
       cluster.run('0 1 2');
@@ -379,7 +376,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a vacant slot counts in the size of the cluster', () => {
-      const cluster = MembershipCluster.running(4);
+      const cluster = CoreCluster.running(4);
       cluster.start('3b');
       cluster.run('0 1 2 3b', () => cluster.at('0').members === '0 1 2 _');
       cluster.run('0 1 2');
@@ -389,11 +386,11 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('waits until the new directory fetches a round of entries within an election timeout', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       const leader = cluster.at('0');
       const newcomer = cluster.start('2b');
       // The newcomer answers heartbeats, but takes longer than an election timeout to store its entries.
-      newcomer.isDiskHeld = true;
+      newcomer.isDiskFast = false;
       const heartbeats = Math.ceil(defaultRaftConfig.electionMaxTicks / defaultRaftConfig.heartbeatTicks);
       for (let round = 0; round < 5; round += 1) {
         cluster.run('0 1 2b', undefined, heartbeats);
@@ -402,7 +399,7 @@ describe('dissertation, chapter 4: membership changes', () => {
         newcomer.flush();
       }
       expect([leader.members, newcomer.status.lastIndex > 2]).to.deep.equal(['0 1 2', true]);
-      newcomer.isDiskHeld = false;
+      newcomer.isDiskFast = true;
       cluster.run('0 1 2b');
       expect(leader.members).to.equal('0 1 2b');
     });
@@ -410,21 +407,21 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C7: a change needs a live majority of the new configuration', () => {
     it('a removal is refused if the servers that remain do not answer, however recently they did', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       const outcome = cluster.change('0', remove(2));
       cluster.run('0 2', undefined, UNTIL_REFUSED);
       expect([outcome(), cluster.at('0').members]).to.deep.equal(['noMajority', '0 1 2']);
     });
 
     it('a slot is not vacated while its directory may be needed', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.start('2b');
       cluster.run('0 2b');
       expect(cluster.at('0').members).to.equal('0 1 2');
     });
 
     it('an answer from long ago proves nothing', () => {
-      const cluster = MembershipCluster.running(5);
+      const cluster = CoreCluster.running(5);
       const outcome = cluster.change('0', remove(4));
       cluster.run('0 1', undefined, 1);
       cluster.run('0', undefined, 5);
@@ -433,7 +430,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('the leader of two removes the other, which is down', () => {
-      const cluster = MembershipCluster.running(2);
+      const cluster = CoreCluster.running(2);
       cluster.change('0', remove(1));
       const isCommitted = cluster.write('0');
       cluster.run('0');
@@ -443,7 +440,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C8: the newest log never lies only with a server that may not campaign', () => {
     it('a leader does not remove itself', () => {
-      expect(MembershipCluster.running(3).change('0', remove(0))()).to.equal('isLeader');
+      expect(CoreCluster.running(3).change('0', remove(0))()).to.equal('isLeader');
     });
 
     it('a learner is sent only committed entries', () => {
@@ -456,7 +453,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a removed server is sent nothing', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.change('0', remove(2));
       cluster.run('0 1 2');
       expect([cluster.at('0').members, cluster.at('2').status.lastIndex]).to.deep.equal(['0 1', 1]);
@@ -465,7 +462,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('C9: a directory that loses its slot is retired', () => {
     it('a removed server that returns causes no election, and stops, also after a restart', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.change('0', remove(2));
       cluster.run('0 1');
       cluster.elect('2', '1 2');
@@ -495,7 +492,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a process does not stop for a change that is not committed, because it may be needed', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       cluster.change('0', remove(2));
       cluster.run('0 1', () => cluster.at('0').members === '0 1');
       cluster.elect('2', '0 2');
@@ -504,7 +501,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('the acknowledgements of its successor do not make it look rolled back, which would give it a new id', () => {
-      const cluster = MembershipCluster.running(5);
+      const cluster = CoreCluster.running(5);
       cluster.start('4b');
       cluster.run('0 1 2 4b');
       cluster.write('0');
@@ -524,7 +521,7 @@ describe('dissertation, chapter 4: membership changes', () => {
 
   describe('requests', () => {
     it('a late retry does not undo a newer change', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       for (const change of [add(3), remove(3)]) {
         cluster.change('0', change);
         cluster.run('0 1 2');
@@ -533,7 +530,7 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('a request whose goal is reached succeeds, and changes nothing', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       for (const change of [add(3), add(3), remove(7), move(1), move(1)]) {
         const outcome = cluster.change('0', change, change.kind === 'move' ? undefined : 1);
         cluster.run('0 1 2');
@@ -543,14 +540,14 @@ describe('dissertation, chapter 4: membership changes', () => {
     });
 
     it('says what is in the way', () => {
-      const cluster = MembershipCluster.running(3);
+      const cluster = CoreCluster.running(3);
       const outcomes = [
         cluster.change('0', add(1)),
         cluster.change('0', move(3)),
         cluster.change('1', add(3)),
         cluster.change('0', add(3)),
         cluster.change('0', add(4)),
-        MembershipCluster.running(3, { hasDirectory: false }).change('0', add(3)),
+        CoreCluster.running(3, { hasDirectory: false }).change('0', add(3)),
       ];
       expect(outcomes.map((outcome) => outcome())).to.deep.equal([
         'isMember',

@@ -1,12 +1,6 @@
 import { expect } from 'chai';
-import {
-  CoreHarness,
-  ELECTION_TICKS,
-  only,
-  preVote,
-  preVoteResponse,
-  requestVote,
-} from '../support/coreHarness.js';
+import { CoreHarness, ELECTION_TICKS } from '../support/coreHarness.js';
+import { only, preVote, preVoteResponse, requestVote } from '../support/coreMessages.js';
 
 /** Server 0 of five, asking for pre-votes in term 4 with a log of terms 1 and 4. */
 function preCandidate(): CoreHarness {

@@ -1,26 +1,21 @@
 import { expect } from 'chai';
 import type { Message } from '../../src/raft/types.js';
+import { CoreHarness, ELECTION_TICKS, type CoreSetup } from '../support/coreHarness.js';
 import {
   accept,
   append,
-  CoreHarness,
-  ELECTION_TICKS,
   entriesOf,
   heartbeat,
-  newCore,
   only,
   preVote,
   preVoteResponse,
   requestVote,
   requestVoteResponse,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 /** The messages that may leave before the disk is done, and those that may not. */
-function stepApart(
-  setup: Parameters<typeof newCore>[0],
-  inputs: readonly Message[],
-): { now: string[]; later: string[] } {
-  const core = newCore(setup);
+function stepApart(setup: CoreSetup, inputs: readonly Message[]): { now: string[]; later: string[] } {
+  const core = new CoreHarness(setup).core;
   let output = core.step({ type: 'campaign' });
   for (const message of inputs) output = core.step({ type: 'receive', message });
   return {
@@ -116,7 +111,7 @@ describe('figure 2 persistent state: updated on stable storage before responding
   });
 
   it('a heartbeat is answered at once, and vouches only for what is durable', () => {
-    const core = newCore({ term });
+    const core = new CoreHarness({ term }).core;
     const entries = entriesOf([4, 4]);
     const { batch } = core.step({ type: 'receive', message: append({ id: 0, term }, 1, { entries }) });
     const message = heartbeat({ id: 0, term }, 1, { commit: { term: 4, index: 2 } });

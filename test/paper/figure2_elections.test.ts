@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { AppendEntries } from '../../src/raft/types.js';
-import { append, CoreHarness, only, requestVote } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { append, only, requestVote } from '../support/coreMessages.js';
 
 /** A follower in term 1 that has just heard from its leader, server 1, with elections as figure 2 has them. */
 function follower(): CoreHarness {

@@ -1,25 +1,26 @@
 import { expect } from 'chai';
-import type { Identity, Message, NodeId, MemberStatus } from '../../src/raft/types.js';
-import { accept, append, entriesOf, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
-import { agree, caughtUp, from, leader, member, Server } from '../support/directories.js';
+import type { Message, NodeId, MemberStatus } from '../../src/raft/types.js';
+import type { CoreHarness } from '../support/coreHarness.js';
+import { accept, append, entriesOf, heartbeat, only, preVote, requestVote } from '../support/coreMessages.js';
+import { agree, caughtUp, from, leader, member, withDirectory } from '../support/directories.js';
 
 /** The fields of an identity that tests compare. */
-function told({ identity }: { readonly identity: Identity | null }): object {
-  const { cluster, directory, standing } = identity ?? member(null, '');
+function told({ stored }: CoreHarness): object {
+  const { cluster, directory, standing } = stored.identity ?? member(null, '');
   return { cluster, directory, standing };
 }
 
 describe('a directory in a cluster without a configuration', () => {
   describe('bootstrap members', () => {
     it('a bootstrap member that hears of a cluster is a learner', () => {
-      const founder = new Server(1);
+      const founder = withDirectory({ id: 1 });
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
-      expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
+      expect(founder.stored.identity).to.include({ cluster: 'X', standing: 'learner' });
     });
 
     it('a refusal that arrives after the bootstrap member has joined causes no peer mismatch', () => {
       const refusal = { type: 'refusal', from: 2, to: 1, term: 1, reason: 'cluster' } as const;
-      const founder = new Server(1);
+      const founder = withDirectory({ id: 1 });
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
       const late = founder.receive(from(refusal, {}));
       expect(late.mismatches).to.deep.equal([]);
@@ -28,15 +29,15 @@ describe('a directory in a cluster without a configuration', () => {
     });
 
     it('a rolled-back directory of a bootstrap member is a learner', () => {
-      const founder = new Server(1);
+      const founder = withDirectory({ id: 1 });
       const met = { directory: 'drawn1', starts: 2, run: 'later' };
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met }));
-      expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
-      expect(founder.identity?.directory).to.not.equal('drawn1');
+      expect(founder.stored.identity).to.include({ cluster: 'X', standing: 'learner' });
+      expect(founder.stored.identity?.directory).to.not.equal('drawn1');
     });
 
     it('the id of the directory is stored with the first thing that is stored', () => {
-      const server = new Server(0);
+      const server = withDirectory({ id: 0 });
       const { batch } = server.core.step({ type: 'receive', message: requestVote({ id: 0, term: 0 }, 1) });
       expect(batch?.identity).to.include({ directory: 'drawn1', standing: 'founder', starts: 1 });
     });
@@ -44,47 +45,47 @@ describe('a directory in a cluster without a configuration', () => {
 
   describe('learners', () => {
     it('a new directory that hears of a cluster is its learner: it takes the log, and neither votes nor campaigns', () => {
-      const server = new Server(1);
+      const server = withDirectory({ id: 1 });
       server.receive(from(append({ id: 1, term: 1 }, 0, { entries: entriesOf([1]) }), {}));
-      expect(server.identity).to.include({ cluster: 'X', standing: 'learner' });
+      expect(server.stored.identity).to.include({ cluster: 'X', standing: 'learner' });
       expect(server.core.status.lastIndex).to.equal(1);
       for (let tick = 0; tick < 500; tick += 1) server.step({ type: 'tick' });
       server.step({ type: 'campaign' });
       expect(server.core.status.role).to.equal('follower');
       const last = { lastLogIndex: 9, lastLogTerm: 9 };
       const asked = server.receive(from(preVote({ id: 1, term: 1 }, 2, last), {}));
-      expect(only(asked.all, 'preVoteResponse').granted).to.equal(false);
+      expect(only(asked.messages, 'preVoteResponse').granted).to.equal(false);
       const begged = server.receive(from(requestVote({ id: 1, term: 1 }, 2, last), {}));
-      expect(only(begged.all, 'requestVoteResponse').granted).to.equal(false);
+      expect(only(begged.messages, 'requestVoteResponse').granted).to.equal(false);
     });
 
     it('a candidate of a cluster gets no vote of a new directory: it becomes a learner first', () => {
-      const server = new Server(1);
-      const { all } = server.receive(from(requestVote({ id: 1, term: 0 }, 2), {}));
-      expect(only(all, 'requestVoteResponse')).to.deep.include({ granted: false });
-      expect(server.identity?.standing).to.equal('learner');
+      const server = withDirectory({ id: 1 });
+      const { messages } = server.receive(from(requestVote({ id: 1, term: 0 }, 2), {}));
+      expect(only(messages, 'requestVoteResponse')).to.deep.include({ granted: false });
+      expect(server.stored.identity?.standing).to.equal('learner');
     });
 
     it('a new directory that campaigns is told which cluster to join, and nobody’s term moves', () => {
-      const member0 = new Server(0, member('X', 'mine'), [1]);
-      const { all } = member0.receive(
+      const member0 = withDirectory({ id: 0, identity: member('X', 'mine'), log: [1] });
+      const { messages } = member0.receive(
         from(requestVote({ id: 0, term: 7 }, 1), { cluster: null, standing: 'founder' }),
       );
-      const refusal = only(all, 'refusal');
+      const refusal = only(messages, 'refusal');
       expect(refusal).to.include({ reason: 'cluster', to: 1 });
       expect(member0.core.status.term).to.equal(1);
-      const newcomer = new Server(1);
+      const newcomer = withDirectory({ id: 1 });
       newcomer.receive(refusal);
-      expect(newcomer.identity).to.include({ cluster: 'X', standing: 'learner' });
+      expect(newcomer.stored.identity).to.include({ cluster: 'X', standing: 'learner' });
       expect(newcomer.core.status.mismatches.size).to.equal(0);
     });
 
     it('counts towards no quorum of the leader: not for commits, reads or acknowledgements', () => {
       const server = leader();
-      const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
+      const { messages } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
       server.step({ type: 'read', reads: [{ request: 2 }] });
       const learner = { directory: 'new', standing: 'learner' } as const;
-      const answered = server.receive(from(accept(only(all, 'appendEntries', 1)), learner));
+      const answered = server.receive(from(accept(only(messages, 'appendEntries', 1)), learner));
       expect(server.core.status.commitIndex).to.equal(1);
       expect(answered.readable).to.deep.equal([]);
       expect(server.core.status.learners).to.deep.equal([1]);
@@ -93,7 +94,7 @@ describe('a directory in a cluster without a configuration', () => {
     it('does not find out by itself that an entry is on a majority', () => {
       const promised = { entries: entriesOf([1]), commitOnceStored: 1 };
       const commitOf = (standing: MemberStatus): number => {
-        const server = new Server(0, member('X', 'mine', standing));
+        const server = withDirectory({ id: 0, identity: member('X', 'mine', standing) });
         // Until a leader has recognised its directory, not even a voter takes a promise.
         server.receive(from(heartbeat({ id: 0, term: 1 }, 1), {}));
         server.receive(from(append({ id: 0, term: 1 }, 1, promised), {}));
@@ -118,8 +119,8 @@ describe('a directory in a cluster without a configuration', () => {
       const word = { type: 'heartbeatResponse', to: 0, term: 1, commitIndex: 1, sequence: 0 } as const;
       const learner = { directory: 'new', standing: 'learner' } as const;
       server.receive(from({ ...word, from: 1, readRound: 0 }, learner));
-      const { all } = server.step({ type: 'read', reads: [{ request: 2 }] });
-      const { readRound } = only(all, 'appendEntries', 2);
+      const { messages } = server.step({ type: 'read', reads: [{ request: 2 }] });
+      const { readRound } = only(messages, 'appendEntries', 2);
       expect(server.receive(from({ ...word, from: 1, readRound }, learner)).readable).to.deep.equal([]);
       const voter = server.receive(from({ ...word, from: 2, readRound }, { directory: 'd2' }));
       expect(voter.readable.map(({ request }) => request)).to.deep.equal([2]);
@@ -138,45 +139,52 @@ describe('a directory in a cluster without a configuration', () => {
     });
 
     it('a directory that holds less than its server has acknowledged was rolled back: it gets a new id and is a learner', () => {
-      const server = new Server(1, member('X', 'mine'), [1, 1]);
+      const server = withDirectory({ id: 1, identity: member('X', 'mine'), log: [1, 1] });
       const last = { lastLogIndex: 9, lastLogTerm: 1 };
       const kept = server.receive(from(preVote({ id: 1, term: 1 }, 2, last), {}, { acknowledged: 2 }));
-      expect(only(kept.all, 'preVoteResponse').granted).to.equal(true);
-      const { all } = server.receive(from(requestVote({ id: 1, term: 1 }, 2, last), {}, { acknowledged: 3 }));
-      expect(only(all, 'requestVoteResponse').granted).to.equal(false);
+      expect(only(kept.messages, 'preVoteResponse').granted).to.equal(true);
+      const { messages } = server.receive(
+        from(requestVote({ id: 1, term: 1 }, 2, last), {}, { acknowledged: 3 }),
+      );
+      expect(only(messages, 'requestVoteResponse').granted).to.equal(false);
       expect(told(server)).to.deep.equal({ cluster: 'X', directory: 'drawn2', standing: 'learner' });
     });
 
     it('a peer that has seen a later incarnation of the directory reports it, and ignores its messages', () => {
-      const server = new Server(2, {
-        ...member('X', 'mine'),
-        met: { 1: { directory: 'd', starts: 3, run: 'r3' } },
+      const server = withDirectory({
+        id: 2,
+        identity: {
+          ...member('X', 'mine'),
+          met: { 1: { directory: 'd', starts: 3, run: 'r3' } },
+        },
       });
       for (const life of [
         { starts: 2, run: 'r2' },
         { starts: 3, run: 'other' },
       ]) {
-        const { all } = server.receive(from(preVote({ id: 2, term: 0 }, 1), { directory: 'd', ...life }));
-        expect(only(all, 'refusal').met).to.deep.equal({ directory: 'd', starts: 3, run: 'r3' });
+        const { messages } = server.receive(
+          from(preVote({ id: 2, term: 0 }, 1), { directory: 'd', ...life }),
+        );
+        expect(only(messages, 'refusal').met).to.deep.equal({ directory: 'd', starts: 3, run: 'r3' });
       }
       const known = server.receive(
         from(preVote({ id: 2, term: 0 }, 1), { directory: 'd', starts: 3, run: 'r3' }),
       );
-      expect(only(known.all, 'preVoteResponse').granted).to.equal(true);
+      expect(only(known.messages, 'preVoteResponse').granted).to.equal(true);
       server.receive(from(requestVote({ id: 2, term: 0 }, 1), { directory: 'd', starts: 4, run: 'r4' }));
-      expect(server.identity?.met[1]).to.deep.equal({ directory: 'd', starts: 4, run: 'r4' });
+      expect(server.stored.identity?.met[1]).to.deep.equal({ directory: 'd', starts: 4, run: 'r4' });
     });
 
     it('an incarnation first seen in a pre-vote is persisted with the vote, in one write', () => {
-      const server = new Server(2, member('X', 'mine'));
+      const server = withDirectory({ id: 2, identity: member('X', 'mine') });
       const life = { directory: 'd', starts: 4, run: 'r4' };
       // The first answer comes with the write that it has started.
       server.receive(from(preVote({ id: 2, term: 0 }, 0), { directory: 'other', starts: 1, run: 'r1' }));
-      const { batch } = server.receive(from(preVote({ id: 2, term: 0 }, 1), life));
-      expect(batch).to.equal(null);
+      const { batches } = server.receive(from(preVote({ id: 2, term: 0 }, 1), life));
+      expect(batches).to.deep.equal([]);
       const voted = server.receive(from(requestVote({ id: 2, term: 0 }, 1), life));
-      expect(voted.batch?.identity?.met[1]).to.deep.equal(life);
-      expect(voted.batch?.hardState?.votedFor).to.equal(1);
+      expect(voted.batches[0]?.identity?.met[1]).to.deep.equal(life);
+      expect(voted.batches[0]?.hardState?.votedFor).to.equal(1);
     });
 
     it('a directory with no record of an incarnation that its peers have seen was rolled back', () => {
@@ -187,9 +195,9 @@ describe('a directory in a cluster without a configuration', () => {
         [{ directory: 'mine', starts: 2, run: 'another' }, 'learner'],
         [{ directory: 'mine', starts: 3, run: 'r3' }, 'learner'],
       ] as const) {
-        const server = new Server(1, member('X', 'mine'));
+        const server = withDirectory({ id: 1, identity: member('X', 'mine') });
         server.receive(from(preVote({ id: 1, term: 0 }, 2), {}, { met }));
-        expect(server.identity?.standing ?? 'voter').to.equal(standing);
+        expect(server.stored.identity?.standing ?? 'voter').to.equal(standing);
       }
     });
 
@@ -204,8 +212,8 @@ describe('a directory in a cluster without a configuration', () => {
         readRound: 0,
       } as const;
       server.receive(from({ ...word, from: 2 }, { directory: 'd2', starts: 2, run: 'second' }));
-      const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
-      const message = only(all, 'appendEntries', 1);
+      const { messages } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
+      const message = only(messages, 'appendEntries', 1);
       expect(message.entries).to.have.length(1);
       expect(message.lives?.[2]).to.deep.equal({ directory: 'd2', starts: 2, run: 'second' });
     });
@@ -219,7 +227,7 @@ describe('a directory in a cluster without a configuration', () => {
         for (let tick = 0; tick < 30 && found === undefined; tick += 1)
           found = server
             .step({ type: 'tick' })
-            .all.find(({ type, to }) => type === 'appendEntries' && to === 1);
+            .messages.find(({ type, to }) => type === 'appendEntries' && to === 1);
         return found;
       };
       const first = beat();
@@ -228,17 +236,17 @@ describe('a directory in a cluster without a configuration', () => {
       server.receive(from(accept(first), { directory: 'd1' }));
       expect(told(beat())).to.equal(undefined);
 
-      const follower = new Server(1, member('X', 'mine'));
+      const follower = withDirectory({ id: 1, identity: member('X', 'mine') });
       const lives = { 2: { directory: 'd2', starts: 4, run: 'r4' } };
       follower.receive(from(append({ id: 1, term: 1 }, 0, { lives }), {}));
-      expect(follower.identity?.met[2]).to.deep.equal(lives[2]);
+      expect(follower.stored.identity?.met[2]).to.deep.equal(lives[2]);
       const older = { 2: { directory: 'd2', starts: 3, run: 'r3' } };
       follower.receive(from(append({ id: 1, term: 1 }, 0, { lives: older }), {}));
-      expect(follower.identity?.met[2]).to.deep.equal(lives[2]);
+      expect(follower.stored.identity?.met[2]).to.deep.equal(lives[2]);
     });
 
     it('an incarnation is announced only once it is durable', () => {
-      const server = new Server(1, member('X', 'mine'));
+      const server = withDirectory({ id: 1, identity: member('X', 'mine') });
       const first = server.core.step({ type: 'receive', message: from(preVote({ id: 1, term: 0 }, 2), {}) });
       expect(only(first.messages, 'preVoteResponse').sender).to.include({ starts: 1, run: 'r1' });
       if (first.batch !== null)
@@ -248,7 +256,7 @@ describe('a directory in a cluster without a configuration', () => {
     });
 
     it('no server campaigns on a timeout before its incarnation is durable: voters would have to write twice', () => {
-      const server = new Server(1);
+      const server = withDirectory({ id: 1 });
       const first = server.core.step({ type: 'tick' });
       for (let tick = 1; tick < 400; tick += 1)
         expect(server.core.step({ type: 'tick' }).messages).to.deep.equal([]);
@@ -263,28 +271,28 @@ describe('a directory in a cluster without a configuration', () => {
     });
 
     it('a leader tells the others how far each server has acknowledged, and they tell that server', () => {
-      const server = new Server(2, member('X', 'mine'));
+      const server = withDirectory({ id: 2, identity: member('X', 'mine') });
       const told = { acknowledgements: [7, 5, 0] };
       server.receive(from(append({ id: 2, term: 1 }, 0, told), {}));
       for (let tick = 0; tick < 400; tick += 1) server.step({ type: 'tick' });
-      const { all } = server.step({ type: 'campaign' });
-      expect(only(all, 'preVote', 1).acknowledged).to.equal(5);
-      expect(only(all, 'preVote', 0).acknowledged).to.equal(7);
+      const { messages } = server.step({ type: 'campaign' });
+      expect(only(messages, 'preVote', 1).acknowledged).to.equal(5);
+      expect(only(messages, 'preVote', 0).acknowledged).to.equal(7);
     });
   });
 
   describe('rejected peers', () => {
     for (const type of ['requestVote', 'appendEntries', 'heartbeat'] as const) {
       it(`a ${type} of another cluster is refused before its term is looked at`, () => {
-        const server = new Server(0, member('X', 'mine'), [1]);
+        const server = withDirectory({ id: 0, identity: member('X', 'mine'), log: [1] });
         const receiver = { id: 0, term: 9 };
-        const messages = {
+        const requests = {
           requestVote: requestVote(receiver, 1),
           appendEntries: append(receiver, 1),
           heartbeat: heartbeat(receiver, 1),
         };
-        const { all, mismatches } = server.receive(from(messages[type], { cluster: 'Y' }));
-        expect(only(all, 'refusal').reason).to.equal('cluster');
+        const { messages, mismatches } = server.receive(from(requests[type], { cluster: 'Y' }));
+        expect(only(messages, 'refusal').reason).to.equal('cluster');
         expect(server.core.status).to.include({ term: 1, leader: null });
         expect(mismatches).to.deep.equal([{ peer: 1, reason: 'cluster' }]);
         expect(server.receive(from(messages[type], { cluster: 'Y' })).mismatches, 'said once').to.deep.equal(
@@ -295,26 +303,26 @@ describe('a directory in a cluster without a configuration', () => {
 
     it('servers with other lists of servers refuse each other, with directories or without', () => {
       for (const config of [{}, { hasDirectory: false }]) {
-        const server = new Server(0, null, [], config);
-        const { all } = server.receive(
+        const server = withDirectory({ id: 0, config });
+        const { messages } = server.receive(
           from(requestVote({ id: 0, term: 0 }, 1), { roster: 'other', cluster: null }),
         );
-        expect(only(all, 'refusal').reason).to.equal('roster');
+        expect(only(messages, 'refusal').reason).to.equal('roster');
         expect(server.core.status.term).to.equal(0);
       }
     });
 
     it('a leader without what is committed here is refused, and nothing of its log is taken', () => {
-      const server = new Server(1, member('X', 'mine'), [1, 1, 1]);
+      const server = withDirectory({ id: 1, identity: member('X', 'mine'), log: [1, 1, 1] });
       server.receive(
         from(append({ id: 1, term: 1 }, 0, { prevLogIndex: 3, prevLogTerm: 1, leaderCommit: 3 }), {}),
       );
       expect(server.core.status.commitIndex).to.equal(3);
       const entries = [{ term: 5, index: 2, kind: 'noop', command: '' }] as const;
-      const { all } = server.receive(
+      const { messages } = server.receive(
         from(append({ id: 1, term: 5 }, 2, { entries, prevLogIndex: 1, prevLogTerm: 1 }), {}),
       );
-      expect(only(all, 'refusal').reason).to.equal('history');
+      expect(only(messages, 'refusal').reason).to.equal('history');
       expect(server.core.status).to.include({ lastIndex: 3, lastTerm: 1 });
       expect([...server.core.status.mismatches]).to.deep.equal([[2, 'history']]);
     });

@@ -1,12 +1,13 @@
 import { expect } from 'chai';
 import type { Entry } from '../../src/raft/types.js';
-import { member, Server } from '../support/directories.js';
-import { MembershipCluster } from '../support/membershipCluster.js';
+import { member, withDirectory } from '../support/directories.js';
+import { CoreCluster } from '../support/coreCluster.js';
 
 /** Three old directories without a configuration, which hold these entries. */
 function oldCluster(identity = (name: string) => member('X', name), entries: readonly Entry[] = []) {
-  const cluster = new MembershipCluster(3);
-  for (const name of ['0', '1', '2']) cluster.at(name).restartOn(identity(name), entries);
+  const cluster = new CoreCluster(3);
+  for (const name of ['0', '1', '2'])
+    cluster.at(name).restart({ term: entries.at(-1)?.term ?? 0, identity: identity(name), entries });
   return cluster;
 }
 
@@ -94,7 +95,7 @@ describe('old directories without a configuration', () => {
     });
 
   it('have one voter if an old release has recovered that directory', () => {
-    const server = new Server(1, member('R', 'mine', 'founder'), [1, 1]);
+    const server = withDirectory({ id: 1, identity: member('R', 'mine', 'founder'), log: [1, 1] });
     server.step({ type: 'tick' });
     server.step({ type: 'campaign' });
     const { status } = server.core;

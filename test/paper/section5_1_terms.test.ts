@@ -1,17 +1,16 @@
 import { expect } from 'chai';
 import { TERM_JUMP_MAX } from '../../src/raft/config.js';
 import type { Message } from '../../src/raft/types.js';
+import { CoreHarness, ELECTION_TICKS } from '../support/coreHarness.js';
 import {
   accept,
   append,
-  CoreHarness,
-  ELECTION_TICKS,
   only,
   preVote,
   preVoteResponse,
   requestVote,
   requestVoteResponse,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 /** A core of server 0 in each role, in term 2. */
 const roles: Record<string, () => CoreHarness> = {

@@ -1,15 +1,14 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
+import { CoreHarness, ELECTION_TICKS } from '../support/coreHarness.js';
 import {
   append,
-  CoreHarness,
-  ELECTION_TICKS,
   only,
   preVoteResponse,
   requestVote,
   requestVoteResponse,
   sentOf,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 /** Server 0 as a candidate in term 1. */
 function candidate(size = 3): CoreHarness {

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import type { Message } from '../../src/raft/types.js';
-import { CoreHarness, only, sentOf } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { only, sentOf } from '../support/coreMessages.js';
 
 /** Terms that never fall, all even or all odd, above `least`. */
 function tail(parity: 0 | 1, least: number): fc.Arbitrary<number[]> {

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { AppendEntriesResponse } from '../../src/raft/types.js';
-import { append, CoreHarness, entriesOf, heartbeat, only, type Outcome } from '../support/coreHarness.js';
+import { CoreHarness, type Outcome } from '../support/coreHarness.js';
+import { append, entriesOf, heartbeat, only } from '../support/coreMessages.js';
 
 const answerOf = (outcome: Outcome): AppendEntriesResponse => only(outcome, 'appendEntriesResponse');
 

@@ -1,15 +1,7 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import {
-  accept,
-  append,
-  CoreHarness,
-  entryOf,
-  only,
-  reject,
-  sentOf,
-  type Outcome,
-} from '../support/coreHarness.js';
+import { CoreHarness, type Outcome } from '../support/coreHarness.js';
+import { accept, append, entryOf, only, reject, sentOf } from '../support/coreMessages.js';
 
 const HEARTBEAT = defaultRaftConfig.heartbeatTicks;
 

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import type { AppendEntries, Heartbeat, Message } from '../../src/raft/types.js';
+import { CoreHarness } from '../support/coreHarness.js';
 import {
   accept,
   append,
-  CoreHarness,
   entriesOf,
   entryOf,
   only,
   preVoteResponse,
   requestVoteResponse,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 /** A leader whose disk is busy with the proposal that it has just received. */
 function busyLeader(size: number): { harness: CoreHarness; sent: readonly AppendEntries[] } {

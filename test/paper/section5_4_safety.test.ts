@@ -1,14 +1,6 @@
 import { expect } from 'chai';
-import {
-  accept,
-  append,
-  CoreHarness,
-  entriesOf,
-  only,
-  preVote,
-  requestVote,
-  sentOf,
-} from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, append, entriesOf, only, preVote, requestVote, sentOf } from '../support/coreMessages.js';
 
 describe('5.4.1 election restriction', () => {
   const voter = [1, 2, 2];

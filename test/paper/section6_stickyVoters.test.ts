@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import { append, CoreHarness, only, preVote, requestVote } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { append, only, preVote, requestVote } from '../support/coreMessages.js';
 
 const { stickyTicks } = defaultRaftConfig;
 

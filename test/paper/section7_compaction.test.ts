@@ -2,10 +2,10 @@ import { expect } from 'chai';
 import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { EntryId } from '../../src/raft/types.js';
+import { CoreHarness, type Outcome } from '../support/coreHarness.js';
 import {
   accept,
   append,
-  CoreHarness,
   entriesOf,
   only,
   preVote,
@@ -13,8 +13,7 @@ import {
   requestVote,
   snapshotOf,
   wantChunk,
-  type Outcome,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 const HEARTBEAT = defaultRaftConfig.heartbeatTicks;
 const NO_TAIL = { tailEntriesMax: 0 };

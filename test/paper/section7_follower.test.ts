@@ -1,20 +1,17 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { InstallSnapshotResponse, Snapshot } from '../../src/raft/types.js';
+import { CoreHarness, ELECTION_TICKS, type CoreSetup, type Outcome } from '../support/coreHarness.js';
 import {
   append,
   chunkOf,
-  CoreHarness,
-  ELECTION_TICKS,
   entriesOf,
   only,
   preVote,
   preVoteResponse,
   sentOf,
   snapshotOf,
-  type CoreSetup,
-  type Outcome,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 const SNAPSHOT = snapshotOf(4, 5);
 

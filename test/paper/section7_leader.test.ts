@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { AppendEntries, InstallSnapshot } from '../../src/raft/types.js';
+import { CoreHarness, type CoreSetup, type Outcome } from '../support/coreHarness.js';
 import {
   accept,
   chunkOf,
-  CoreHarness,
   entryOf,
   haveSnapshot,
   only,
@@ -12,9 +12,7 @@ import {
   sentOf,
   snapshotOf,
   wantChunk,
-  type CoreSetup,
-  type Outcome,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 const HEARTBEAT = defaultRaftConfig.heartbeatTicks;
 const SNAPSHOT = snapshotOf(2, 10);

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import { accept, append, CoreHarness, only, reject, sentOf } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, append, only, reject, sentOf } from '../support/coreMessages.js';
 
 const HEARTBEAT = defaultRaftConfig.heartbeatTicks;
 

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { AppendEntries, Message, NodeId } from '../../src/raft/types.js';
-import { accept, CoreHarness, sentOf } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, sentOf } from '../support/coreMessages.js';
 
 /** A leader that has committed entry 2 with the help of all; and the appends that tell each follower so. */
 function committed(size: number): { harness: CoreHarness; notices: Map<NodeId, Message> } {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LooseCores } from '../support/looseCores.js';
+import { LooseCores } from './looseCores.js';
 import { Prng } from '../../lab/kit/prng.js';
 
 /** One seed again: LOOSE_SEED=1234. LOOSE_RUNS sets how many there are. */
@@ -12,12 +12,13 @@ function live(seed: number): void {
   const cores = new LooseCores(prng.pick([2, 3, 3, 4, 5]), prng);
   for (let action = 0; action < 6000; action += 1) cores.act();
   cores.calm(600);
-  const [leader, ...others] = cores.leaders;
+  const [leader, ...others] = cores.servers.filter(({ status }) => status.role === 'leader');
   expect(others).to.deep.equal([]);
-  cores.propose(leader ?? -1);
+  cores.cluster.write(String(leader?.id ?? expect.fail('no leader')));
   cores.calm(200);
-  for (const log of cores.logs) expect(log).to.deep.equal(cores.logs[0]);
-  expect(new Set(cores.commitIndexes)).to.deep.equal(new Set([cores.logs[0]?.length]));
+  const logs = cores.servers.map(({ stored }) => stored.entries);
+  for (const log of logs) expect(log).to.deep.equal(logs[0]);
+  for (const { status } of cores.servers) expect(status.commitIndex).to.equal(logs[0]?.length);
   expect(cores.safety.committedEntries, 'a life without commits proves little').to.have.length.above(1);
 }
 

@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import { Progress } from '../../src/raft/progress.js';
 import type { AppendEntries } from '../../src/raft/types.js';
-import { accept, CoreHarness, only, reject, sentOf, type Outcome } from '../support/coreHarness.js';
+import { CoreHarness, type Outcome } from '../support/coreHarness.js';
+import { accept, only, reject, sentOf } from '../support/coreMessages.js';
 
 describe('a window of appends', () => {
   const config = { appendWindow: (peer: number) => (peer === 1 ? 3 : 1) };

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { Input, Output } from '../../src/raft/output.js';
 import type { Message } from '../../src/raft/types.js';
-import { newCore } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
 import { overTheWire } from '../support/overTheWire.js';
 import { Prng } from '../../lab/kit/prng.js';
 
@@ -21,7 +21,7 @@ function record(seed: number): Recorded {
     if (id === 0) recorded.draws.push(ticks);
     return ticks;
   };
-  const cores = [0, 1, 2].map((id) => newCore({ id, randomElectionTicks: () => draw(id) }));
+  const cores = [0, 1, 2].map((id) => new CoreHarness({ id, randomElectionTicks: () => draw(id) }).core);
   const wires: Message[] = [];
   const step = (core: RaftCore, id: number, input: Input): void => {
     const output = core.step(input);
@@ -61,7 +61,8 @@ describe('determinism of the core', () => {
       const committed = outputs.flatMap((output) => output.committed);
       expect(committed, 'the run must have been worth recording').to.have.length.above(20);
       const replayedDraws = [...draws];
-      const core = newCore({ id: 0, randomElectionTicks: () => replayedDraws.shift() ?? Number.NaN });
+      const core = new CoreHarness({ id: 0, randomElectionTicks: () => replayedDraws.shift() ?? Number.NaN })
+        .core;
       for (const [position, input] of inputs.entries()) {
         expect(core.step(input)).to.deep.equal(outputs[position]);
       }

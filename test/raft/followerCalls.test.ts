@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import type { ReadConfirmation } from '../../src/raft/output.js';
-import { accept, append, CoreHarness, only, sentOf } from '../support/coreHarness.js';
-import { MembershipCluster } from '../support/membershipCluster.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, append, only, sentOf } from '../support/coreMessages.js';
+import { CoreCluster } from '../support/coreCluster.js';
 
 describe('a read that the asking follower confirms', () => {
   const inMemory = (term: number): ReadConfirmation => ({ term, directory: '', run: '' });
@@ -11,7 +12,7 @@ describe('a read that the asking follower confirms', () => {
   }
 
   /** The index with which the leader, server 0, answers a read of server 2 without sending a message. */
-  function indexFor(cluster: MembershipCluster, confirmation: ReadConfirmation | undefined) {
+  function indexFor(cluster: CoreCluster, confirmation: ReadConfirmation | undefined) {
     const leader = cluster.at('0');
     leader.outcomes.clear();
     leader.step({ type: 'read', reads: [{ request: 99, follower: 2, confirmation }] });
@@ -64,7 +65,7 @@ describe('a read that the asking follower confirms', () => {
   });
 
   it('counts only from the directory and the incarnation that the leader knows', () => {
-    const cluster = MembershipCluster.running(3);
+    const cluster = CoreCluster.running(3);
     cluster.run('0 1 2');
     const confirmation = cluster.at('2').core.readConfirmation ?? expect.fail('no confirmation');
     expect(indexFor(cluster, confirmation)).to.equal(cluster.at('0').status.commitIndex);
@@ -73,7 +74,7 @@ describe('a read that the asking follower confirms', () => {
   });
 
   it('does not count from a directory that the configuration does not name', () => {
-    const cluster = MembershipCluster.running(3);
+    const cluster = CoreCluster.running(3);
     const other = cluster.start('2b');
     cluster.run('0 2b', () => other.status.commitIndex > 0);
     cluster.run('0 2b');

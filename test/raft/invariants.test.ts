@@ -5,7 +5,8 @@ import { InvariantViolation } from '../../src/raft/types.js';
 import { RaftLog } from '../../src/raft/log.js';
 import { Progress } from '../../src/raft/progress.js';
 import { RaftState } from '../../src/raft/state.js';
-import { entriesOf, newCore } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { entriesOf } from '../support/coreMessages.js';
 
 /** A state in which everything is in order: a leader of term 2 with three entries, two of them committed. */
 function healthy(): RaftState {
@@ -84,6 +85,6 @@ describe('invariants', () => {
   });
 
   it('t15 a server whose state machine is ahead of its log does not start (qdrant PR#1172, PySyncObj PR#197)', () => {
-    expect(() => newCore({ term: 1, log: [1], applied: 2 })).to.throw(InvariantViolation);
+    expect(() => new CoreHarness({ term: 1, log: [1], applied: 2 }).core).to.throw(InvariantViolation);
   });
 });

@@ -2,10 +2,10 @@ import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import { traceText } from '../../src/raft/output.js';
 import type { Heartbeat, Message, NodeId } from '../../src/raft/types.js';
+import { CoreHarness, type CoreSetup, type Outcome } from '../support/coreHarness.js';
 import {
   accept,
   append,
-  CoreHarness,
   entriesOf,
   heartbeat,
   only,
@@ -13,9 +13,7 @@ import {
   preVoteResponse,
   requestVote,
   sentOf,
-  type CoreSetup,
-  type Outcome,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 import { overTheWire } from '../support/overTheWire.js';
 import { from, leader as durableLeader } from '../support/directories.js';
 
@@ -119,9 +117,9 @@ describe('a leader that transfers leadership', () => {
   it('chooses no learner, and says so when one is asked for', () => {
     const withLearner = (to?: NodeId): Outcome[] => {
       const leader = durableLeader();
-      const { all } = leader.step({ type: 'handOver', to });
+      const { messages } = leader.step({ type: 'handOver', to });
       const answer = (id: NodeId, sender: object): Outcome =>
-        leader.receive(from(accept(only(all, 'appendEntries', id)), sender));
+        leader.receive(from(accept(only(messages, 'appendEntries', id)), sender));
       return [answer(1, { directory: 'new', standing: 'learner' }), answer(2, { directory: 'd2' })];
     };
     expect(

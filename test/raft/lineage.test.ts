@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { extendLineage, lastSharedIndex, LINEAGE_MAX } from '../../src/raft/inMemory/lineage.js';
 import type { Lineage } from '../../src/raft/types.js';
-import { MembershipCluster } from '../support/membershipCluster.js';
+import { CoreCluster } from '../support/coreCluster.js';
 
 /** One letter for each entry, which names its leadership; `?` if that is not known. */
 function lineageOf(letters: string): Lineage {
@@ -46,7 +46,7 @@ describe('a leader in memory', () => {
   const inMemory = { hasDirectory: false, isForgetful: true };
 
   it('gives no read index to a follower that has not answered yet, and may hold another history', () => {
-    const cluster = MembershipCluster.running(3, inMemory);
+    const cluster = CoreCluster.running(3, inMemory);
     cluster.elect('1', '1 2');
     cluster
       .at('1')
@@ -56,7 +56,7 @@ describe('a leader in memory', () => {
   });
 
   it('replaces the uncommitted entries of another leader of its term', () => {
-    const cluster = new MembershipCluster(5, inMemory);
+    const cluster = new CoreCluster(5, inMemory);
     const isLeader = (name: string) => () => cluster.at(name).status.role === 'leader';
     cluster.elect('0', '0 1 2', isLeader('0'));
     cluster.talk('0 1');
@@ -74,7 +74,7 @@ describe('a leader in memory', () => {
   });
 
   it('alternates with a leader that has no lineage, as during an upgrade, and nobody drops its log', () => {
-    const cluster = new MembershipCluster(3, inMemory);
+    const cluster = new CoreCluster(3, inMemory);
     cluster.start('0', { isForgetful: false });
     for (const leader of ['0', '1', '0', '2', '1']) {
       const names = `${leader} ${'012'.replace(leader, '').split('').join(' ')}`;

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { InvariantViolation } from '../../src/raft/types.js';
 import { entryBytes, RaftLog } from '../../src/raft/log.js';
-import { entriesOf, entryOf } from '../support/coreHarness.js';
+import { entriesOf, entryOf } from '../support/coreMessages.js';
 
 /** A log whose first entries, up to index 3 of term 2, have been compacted away. */
 const compacted = (): RaftLog => new RaftLog(entriesOf([2, 5], 4), { term: 2, index: 3 });

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { InvariantViolation, type Entry, type EntryId } from '../../src/raft/types.js';
 import { RaftLog } from '../../src/raft/log.js';
-import { entryOf } from '../support/coreHarness.js';
+import { entryOf } from '../support/coreMessages.js';
 
 /** A batch's change of a disk, and the log's last entry after it. */
 interface Write {

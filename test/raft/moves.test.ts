@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { RaftConfig } from '../../src/raft/config.js';
 import { MIGRATED } from '../../src/raft/membership/clusterCheck.js';
 import type { Identity, Sender } from '../../src/raft/types.js';
-import { heartbeat } from '../support/coreHarness.js';
-import { from, member, Server } from '../support/directories.js';
+import { heartbeat } from '../support/coreMessages.js';
+import { from, member, withDirectory } from '../support/directories.js';
 import { overTheWire } from '../support/overTheWire.js';
 
 /** A server's reaction to the heartbeat of a leader that has another list. */
@@ -13,7 +13,7 @@ function answer(
   config: Partial<RaftConfig> = {},
 ): string {
   const message = overTheWire(from(heartbeat({ id: 1, term: 1 }, 0), { roster: 'moved', ...sender }));
-  const [response] = new Server(1, identity, [], config).receive(message).all;
+  const [response] = withDirectory({ id: 1, identity, config }).receive(message).messages;
   return response?.type === 'refusal' ? response.reason : String(response?.type);
 }
 
@@ -35,8 +35,8 @@ describe('a server with another list of servers', () => {
 
   it('is refused when either has a name: it may run on a copy of a directory', () => {
     expect(answer(member('X', 'mine'), {}, { nameHash: 'name' })).to.equal('roster');
-    const named = new Server(0, member('X', 'theirs'), [], { nameHash: 'name' });
-    const [request] = named.step({ type: 'campaign' }).all;
+    const named = withDirectory({ id: 0, identity: member('X', 'theirs'), config: { nameHash: 'name' } });
+    const [request] = named.step({ type: 'campaign' }).messages;
     expect(answer(member('X', 'mine'), { ...request?.sender, roster: 'name' })).to.equal('roster');
   });
 

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { ReadIndex } from '../../src/raft/readIndex.js';
-import { accept, CoreHarness, only } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, only } from '../support/coreMessages.js';
 
 describe('rounds of reads', () => {
   it('t33 a number is never used again, though no read waits any more (etcd#20418)', () => {

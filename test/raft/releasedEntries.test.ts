@@ -3,7 +3,8 @@ import { defaultRaftConfig } from '../../src/raft/config.js';
 import { RaftCore } from '../../src/raft/core.js';
 import { RaftLog } from '../../src/raft/log.js';
 import { TermRuns } from '../../src/raft/termRuns.js';
-import { accept, append, CoreHarness, entriesOf, entryOf, reject, sentOf } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, append, entriesOf, entryOf, reject, sentOf } from '../support/coreMessages.js';
 
 describe('a log with released entries', () => {
   function releasedUpTo(index: number): RaftLog {

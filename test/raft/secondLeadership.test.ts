@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import { accept, append, CoreHarness, entryOf, only } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { accept, append, entryOf, only } from '../support/coreMessages.js';
 
 /** A leader that had six entries at the last heartbeat of its first leadership, lost five, and now has three. */
 function leaderAgain(size: number): CoreHarness {

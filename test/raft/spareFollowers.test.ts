@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import type { RaftConfig } from '../../src/raft/config.js';
 import type { NodeId } from '../../src/raft/types.js';
-import { accept, CoreHarness, sentOf, type Outcome } from '../support/coreHarness.js';
+import { CoreHarness, type Outcome } from '../support/coreHarness.js';
+import { accept, sentOf } from '../support/coreMessages.js';
 
 /** Who receives appends with this outcome, and how many entries each. */
 function receivers({ messages }: Pick<Outcome, 'messages'>): Map<NodeId, number> {

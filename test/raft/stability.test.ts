@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { RaftLog } from '../../src/raft/log.js';
-import { append, CoreHarness, entriesOf } from '../support/coreHarness.js';
+import { CoreHarness } from '../support/coreHarness.js';
+import { append, entriesOf } from '../support/coreMessages.js';
 
 describe('t48 late write completions (etcd append ABA race)', () => {
   it('a second truncation does not lift the barrier of the first', () => {

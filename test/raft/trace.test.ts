@@ -1,15 +1,14 @@
 import { expect } from 'chai';
 import { traceText, type TraceRecord } from '../../src/raft/output.js';
+import { CoreHarness, ELECTION_TICKS } from '../support/coreHarness.js';
 import {
   append,
-  CoreHarness,
-  ELECTION_TICKS,
   preVote,
   preVoteResponse,
   requestVote,
   requestVoteResponse,
   entriesOf,
-} from '../support/coreHarness.js';
+} from '../support/coreMessages.js';
 
 /** The records of what the harness does meanwhile, as people read them. */
 function told(records: readonly TraceRecord[]): string[] {

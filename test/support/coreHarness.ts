@@ -1,23 +1,18 @@
+import type { StoredState } from '../../src/driver/storage.js';
 import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
 import { RaftCore } from '../../src/raft/core.js';
 import type { Input, Output, StorageBatch } from '../../src/raft/output.js';
 import type { CoreStatus, PeerStatus } from '../../src/raft/status.js';
-import type {
-  Entry,
-  EntryId,
-  InstallSnapshot,
-  InstallSnapshotResponse,
-  Message,
-  NodeId,
-  Snapshot,
-} from '../../src/raft/types.js';
+import type { Entry, EntryId, Identity, Message, NodeId, Snapshot } from '../../src/raft/types.js';
+import { MemoryStorage } from '../../src/server/storage/storage.js';
+import { accept, entriesOf, preVoteResponse, requestVoteResponse } from './coreMessages.js';
 import { deepFreeze } from './overTheWire.js';
 
-export interface CoreSetup {
-  readonly id?: NodeId;
-  readonly size?: number;
+/** What a disk holds before its core starts. */
+interface DiskContents {
   readonly term?: number;
   readonly votedFor?: NodeId | null;
+  readonly identity?: Identity | null;
   /** Terms of the entries of its log. */
   readonly log?: readonly number[];
   /** The entry before the first one of its log. */
@@ -25,11 +20,22 @@ export interface CoreSetup {
   readonly snapshot?: Snapshot | null;
   /** The entries of its log, in place of `log`. */
   readonly entries?: readonly Entry[];
+}
+
+export interface CoreSetup extends DiskContents {
+  readonly id?: NodeId;
+  /** The first id that the core draws, which names its directory. @default it draws `drawn1`, `drawn2` and so on */
+  readonly name?: string;
+  readonly size?: number;
   readonly applied?: number;
   readonly config?: Partial<RaftConfig>;
   readonly randomElectionTicks?: () => number;
   /** Whether storage batches become durable within the step that writes them; else `persist` does it. */
   readonly isDiskFast?: boolean;
+  /** Sees each output before any of it is carried out. */
+  readonly onOutput?: (output: Output) => void;
+  /** Gets each message when it may leave. */
+  readonly send?: (message: Message) => void;
 }
 
 /** Everything that resulted from an input, including the completion of its writes. */
@@ -44,38 +50,43 @@ export type Outcome = Omit<Output, 'batch' | 'messagesAfterPersist' | 'received'
 /** Election timeout of a core under test, in ticks. */
 export const ELECTION_TICKS = 80;
 
-/** The entry at `index`, as every core under test has it in that term. */
-export function entryOf(term: number, index: number): Entry {
-  return { term, index, kind: 'command', command: `${term}.${index}` };
-}
-
-/** Entries of these terms, from `firstIndex` on. */
-export function entriesOf(terms: readonly number[], firstIndex = 1): Entry[] {
-  return terms.map((term, offset) => entryOf(term, firstIndex + offset));
-}
-
-export function newCore(setup: CoreSetup = {}): RaftCore {
-  const { id = 0, size = 3, term = 0, votedFor = null, log = [], applied = 0, config = {} } = setup;
-  const { base = { term: 0, index: 0 }, snapshot = null } = setup;
-  const entries = deepFreeze(setup.entries ?? entriesOf(log, base.index + 1));
-  const servers = Array.from({ length: size }, (_, server) => server);
-  return new RaftCore(
-    { ...defaultRaftConfig, id, servers, ...config },
-    { hardState: { term, votedFor }, base, entries, snapshot: deepFreeze(snapshot), applied },
-    setup.randomElectionTicks ?? (() => ELECTION_TICKS),
-  );
-}
-
-/** One core with hand-made inputs. */
+/** One core and its disk, which outlives it. A test gives it inputs by hand, or puts it into a `CoreCluster`. */
 export class CoreHarness {
-  private chunks: readonly string[] = [];
-  readonly core: RaftCore;
-  readonly unwritten: StorageBatch[] = [];
+  core: RaftCore;
   isDiskFast: boolean;
+  /** The writes in flight, oldest first, each with the messages that wait for it. */
+  readonly unwritten: { readonly batch: StorageBatch; readonly messages: Message[] }[] = [];
+  /** The outcome of each request, by its number: the index of its entry or read, or why it was dropped. */
+  readonly outcomes = new Map<number, number | string>();
+  private storage = new MemoryStorage();
+  private chunks: readonly string[] = [];
+  private applied = 0;
+  private appliedConfiguration: Entry | undefined;
+  private idsDrawn = 0;
 
-  constructor(setup: CoreSetup = {}) {
-    this.core = newCore(setup);
+  constructor(private readonly setup: CoreSetup = {}) {
     this.isDiskFast = setup.isDiskFast ?? true;
+    this.fillDisk(setup);
+    this.core = this.startCore(setup.applied ?? 0);
+  }
+
+  get id(): NodeId {
+    return this.setup.id ?? 0;
+  }
+
+  /** The durable contents of the disk. */
+  get stored(): StoredState {
+    let contents: StoredState | undefined;
+    this.storage.load((_error, stored) => (contents = stored));
+    if (contents === undefined) throw new Error('the disk did not load at once');
+    return contents;
+  }
+
+  /** The configuration, such as `0 1b _ (3)`: named directories, a vacant slot and a learner. */
+  get members(): string {
+    return this.status.configuration.members
+      .map(({ id, isVoter, directory }) => (isVoter ? (directory ?? '_') : `(${id})`))
+      .join(' ');
   }
 
   get status(): CoreStatus {
@@ -91,8 +102,18 @@ export class CoreHarness {
     );
   }
 
+  /** Gives the core an input, and carries out its output. */
   step(input: Input): Outcome {
-    return this.follow(this.core.step(input));
+    if (input.type === 'snapshotStaged') this.storage.stage(input.snapshot, () => undefined);
+    const output = this.core.step(input);
+    this.setup.onOutput?.(output);
+    const outcome = this.record(output);
+    this.send(output.messages);
+    if (output.batch !== null) this.unwritten.push({ batch: deepFreeze(output.batch), messages: [] });
+    const newest = this.unwritten.at(-1);
+    if (newest === undefined) this.send(output.messagesAfterPersist);
+    else newest.messages.push(...output.messagesAfterPersist);
+    return this.isDiskFast && newest !== undefined ? joined(outcome, this.persist()) : outcome;
   }
 
   receive(message: Message): Outcome {
@@ -130,9 +151,33 @@ export class CoreHarness {
 
   /** Makes the oldest pending write durable. */
   persist(): Outcome {
-    const batch = this.unwritten.shift();
-    if (batch === undefined) throw new Error('nothing to persist');
-    return this.step({ type: 'persisted', batch: batch.number, last: batch.last });
+    const write = this.unwritten.shift();
+    if (write === undefined) throw new Error('nothing to persist');
+    const { batch, messages } = write;
+    this.storage.persist(batch, () => undefined);
+    const outcome = this.step({ type: 'persisted', batch: batch.number, last: batch.last });
+    this.send(messages);
+    return outcome;
+  }
+
+  /** Makes the writes durable that are pending now. */
+  flush(): void {
+    for (const write of [...this.unwritten]) if (this.unwritten[0] === write) this.persist();
+  }
+
+  /** Takes a snapshot of all that is applied, and drops that part of the log. */
+  compact(): void {
+    const { applied: index, appliedConfiguration: configuration } = this;
+    const last = { term: this.core.entryAt(index)?.term ?? 0, index };
+    this.staged({ last, chunks: ['state'], ...(configuration && { configuration }) });
+  }
+
+  /** The process ends and loses its writes in flight. A new one starts, on another disk if given, and ticks once. */
+  restart(contents?: DiskContents): void {
+    this.unwritten.length = 0;
+    if (contents !== undefined) this.fillDisk(contents);
+    this.core = this.startCore(this.stored.snapshot?.last.index ?? 0);
+    this.tick();
   }
 
   /** Wins pre-votes and votes of all others, and returns what the victory led to. */
@@ -151,10 +196,14 @@ export class CoreHarness {
   }
 
   /** Peers answer the appends they are sent, as though their logs agreed, until there is nothing more to say. */
-  replicate(outcome: Pick<Outcome, 'messages'>, peers: readonly NodeId[] = this.peers): void {
+  replicate(
+    outcome: Pick<Outcome, 'messages'>,
+    peers: readonly NodeId[] = this.peers,
+    answer: (append: Message) => Message = accept,
+  ): void {
     for (const message of outcome.messages) {
       if (message.type !== 'appendEntries' || !peers.includes(message.to)) continue;
-      this.replicate(this.receive(accept(message)), peers);
+      this.replicate(this.receive(answer(message)), peers, answer);
     }
   }
 
@@ -175,18 +224,70 @@ export class CoreHarness {
     return Array.from({ length: 10 }, (_, id) => id).filter((id) => id !== this.status.id);
   }
 
-  private follow(output: Output): Outcome {
+  private fillDisk(contents: DiskContents): void {
+    const { term = 0, votedFor = null, identity = null, log = [], snapshot = null } = contents;
+    const { base = { term: 0, index: 0 }, entries = entriesOf(log, base.index + 1) } = contents;
+    this.storage = new MemoryStorage();
+    if (snapshot !== null) this.storage.stage(deepFreeze(snapshot), () => undefined);
+    const batch: StorageBatch = {
+      number: 0,
+      hardState: { term, votedFor },
+      identity,
+      snapshot: snapshot?.last ?? null,
+      truncateFrom: null,
+      compactTo: base,
+      appended: entries,
+      last: entries.at(-1) ?? base,
+    };
+    this.storage.persist(batch, () => undefined);
+  }
+
+  private startCore(applied: number): RaftCore {
+    const { size = 3, config, randomElectionTicks = (): number => ELECTION_TICKS } = this.setup;
+    const servers = Array.from({ length: size }, (_, server) => server);
+    const { stored } = this;
+    this.applied = applied;
+    this.appliedConfiguration = stored.snapshot?.configuration;
+    return new RaftCore(
+      { ...defaultRaftConfig, id: this.id, servers, ...config },
+      { ...stored, entries: deepFreeze(stored.entries), applied },
+      randomElectionTicks,
+      () => this.drawId(),
+    );
+  }
+
+  private drawId(): string {
+    const { name } = this.setup;
+    this.idsDrawn += 1;
+    if (name === undefined) return `drawn${this.idsDrawn}`;
+    return this.idsDrawn === 1 ? name : `${name}.${this.idsDrawn}`;
+  }
+
+  private send(messages: readonly Message[]): void {
+    for (const message of messages) this.setup.send?.(message);
+  }
+
+  /** Keeps what a state machine and its clients would learn from an output. */
+  private record(output: Output): Outcome {
     const { batch, messagesAfterPersist, received, ...rest } = output;
+    for (const { request, entry } of output.accepted) this.outcomes.set(request, entry.index);
+    for (const { request, index } of output.readable) this.outcomes.set(request, index);
+    for (const { request, reason } of output.dropped) this.outcomes.set(request, reason);
+    if (output.installed !== null) {
+      this.applied = output.installed.last.index;
+      this.appliedConfiguration = output.installed.configuration;
+    }
+    for (const entry of output.committed) {
+      this.applied = entry.index;
+      if (entry.kind === 'configuration') this.appliedConfiguration = entry;
+    }
     if (received !== null) this.chunks = [...this.chunks.slice(0, received.number), received.data];
-    const outcome: Outcome = {
+    return {
       ...rest,
       received: received?.isLast === true ? { ...received.snapshot, chunks: this.chunks } : null,
       messages: [...output.messages, ...messagesAfterPersist],
       batches: batch === null ? [] : [batch],
     };
-    if (batch === null) return outcome;
-    this.unwritten.push(deepFreeze(batch));
-    return this.isDiskFast ? joined(outcome, this.persist()) : outcome;
   }
 }
 
@@ -208,134 +309,4 @@ function joined(first: Outcome, second: Outcome): Outcome {
     identity: second.identity ?? first.identity,
     trace: [...first.trace, ...second.trace],
   };
-}
-
-type Receiver = Pick<CoreStatus, 'id' | 'term'>;
-type Fields<T extends Message['type']> = Partial<Omit<Extract<Message, { type: T }>, 'type' | 'from' | 'to'>>;
-
-export function preVote(to: Receiver, from: NodeId, fields: Fields<'preVote'> = {}): Message {
-  return { type: 'preVote', from, to: to.id, term: to.term + 1, lastLogIndex: 0, lastLogTerm: 0, ...fields };
-}
-
-export function preVoteResponse(to: Receiver, from: NodeId, fields: Fields<'preVoteResponse'> = {}): Message {
-  return { type: 'preVoteResponse', from, to: to.id, term: to.term, granted: true, ...fields };
-}
-
-export function requestVote(to: Receiver, from: NodeId, fields: Fields<'requestVote'> = {}): Message {
-  return {
-    type: 'requestVote',
-    from,
-    to: to.id,
-    term: to.term + 1,
-    lastLogIndex: 0,
-    lastLogTerm: 0,
-    ...fields,
-  };
-}
-
-export function requestVoteResponse(
-  to: Receiver,
-  from: NodeId,
-  fields: Fields<'requestVoteResponse'> = {},
-): Message {
-  return { type: 'requestVoteResponse', from, to: to.id, term: to.term, granted: true, ...fields };
-}
-
-export function append(to: Receiver, from: NodeId, fields: Fields<'appendEntries'> = {}): Message {
-  return {
-    type: 'appendEntries',
-    from,
-    to: to.id,
-    term: to.term,
-    prevLogIndex: 0,
-    prevLogTerm: 0,
-    entries: [],
-    leaderCommit: 0,
-    hasQuorum: true,
-    sequence: 1,
-    readRound: 0,
-    ...fields,
-  };
-}
-
-export function heartbeat(to: Receiver, from: NodeId, fields: Fields<'heartbeat'> = {}): Message {
-  const commit = { term: 0, index: 0 };
-  const address = { type: 'heartbeat', from, to: to.id, term: to.term } as const;
-  return { ...address, commit, hasQuorum: true, sequence: 1, readRound: 0, ...fields };
-}
-
-/** The answer of a follower whose log agrees. */
-export function accept(message: Message, fields: Fields<'appendEntriesResponse'> = {}): Message {
-  if (message.type !== 'appendEntries') throw new Error(`${message.type} is no append`);
-  const { from, to, term, prevLogIndex, entries, leaderCommit, sequence, readRound } = message;
-  const matchIndex = prevLogIndex + entries.length;
-  const answer = { type: 'appendEntriesResponse', from: to, to: from, term, sequence, readRound } as const;
-  const commitIndex = Math.min(leaderCommit, matchIndex);
-  return { ...answer, success: true, matchIndex, commitIndex, conflict: null, ...fields };
-}
-
-/** The answer of a follower whose log does not agree, with its hint. */
-export function reject(message: Message, hintTerm: number, hintIndex: number): Message {
-  const conflict = { term: hintTerm, index: hintIndex };
-  return accept(message, { success: false, matchIndex: 0, commitIndex: 0, conflict });
-}
-
-/** A snapshot up to entry `index` of that term, whose chunks tell where they are from. */
-export function snapshotOf(term: number, index: number, chunkCount = 3): Snapshot {
-  const chunks = Array.from({ length: chunkCount }, (_, chunk) => `${term}.${index}/${chunk}`);
-  return { last: { term, index }, chunks };
-}
-
-/** One chunk of a leader's snapshot; the one after the last asks how the installation goes. */
-export function chunkOf(
-  to: Receiver,
-  from: NodeId,
-  { last, chunks }: Snapshot,
-  chunk: number,
-  fields: Fields<'installSnapshot'> = {},
-): InstallSnapshot {
-  const address = { type: 'installSnapshot', from, to: to.id, term: to.term } as const;
-  const piece = { last, chunk, chunkCount: chunks.length, data: chunks.at(chunk) ?? '', hasQuorum: true };
-  return { ...address, ...piece, sequence: 1, readRound: 0, ...fields };
-}
-
-/** The answer of a follower that has not got the whole snapshot yet. */
-export function wantChunk(
-  { from, to, term, sequence, readRound }: InstallSnapshot,
-  nextChunk: number,
-  fields: Fields<'installSnapshotResponse'> = {},
-): InstallSnapshotResponse {
-  const answer = { type: 'installSnapshotResponse', from: to, to: from, term, sequence, readRound } as const;
-  return { ...answer, matchIndex: 0, nextChunk, commitIndex: 0, ...fields };
-}
-
-/** The answer of a follower that has all that the snapshot covers. */
-export function haveSnapshot(message: InstallSnapshot): InstallSnapshotResponse {
-  const { index } = message.last;
-  return wantChunk(message, message.chunkCount, { matchIndex: index, commitIndex: index });
-}
-
-/** The messages of one type among those sent, to one server if given. */
-export function sentOf<T extends Message['type']>(
-  outcome: Pick<Outcome, 'messages'> | readonly Message[],
-  type: T,
-  to?: NodeId,
-): Extract<Message, { type: T }>[] {
-  const messages = 'messages' in outcome ? outcome.messages : outcome;
-  return messages.filter(
-    (message): message is Extract<Message, { type: T }> =>
-      message.type === type && (to === undefined || message.to === to),
-  );
-}
-
-/** The only message of that type, to that server if given. */
-export function only<T extends Message['type']>(
-  outcome: Pick<Outcome, 'messages'> | readonly Message[],
-  type: T,
-  to?: NodeId,
-): Extract<Message, { type: T }> {
-  const [message, ...others] = sentOf(outcome, type, to);
-  if (message === undefined || others.length > 0)
-    throw new Error(`${others.length + (message ? 1 : 0)} messages of type ${type}`);
-  return message;
 }

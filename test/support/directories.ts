@@ -1,56 +1,13 @@
+// Setups and messages for the tests of one core that has a data directory.
 import { expect } from 'chai';
-import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
-import { RaftCore } from '../../src/raft/core.js';
-import type { Input, Output } from '../../src/raft/output.js';
-import type { Identity, Message, NodeId, Sender, Snapshot, MemberStatus } from '../../src/raft/types.js';
-import { accept, entriesOf } from './coreHarness.js';
+import type { Identity, Message, NodeId, Sender, MemberStatus } from '../../src/raft/types.js';
+import { CoreHarness, type CoreSetup, type Outcome } from './coreHarness.js';
+import { accept } from './coreMessages.js';
 
-/** A server with a directory, whose disk is quick. */
-export class Server {
-  readonly core: RaftCore;
-  identity: Identity | null;
-  private drawn = 0;
-
-  constructor(
-    readonly id: NodeId,
-    identity: Identity | null = null,
-    logTerms: readonly number[] = [],
-    config: Partial<RaftConfig> = {},
-    snapshot: Snapshot | null = null,
-  ) {
-    this.identity = identity;
-    this.core = new RaftCore(
-      { ...defaultRaftConfig, id, servers: [0, 1, 2], roster: 'r', hasDirectory: true, ...config },
-      {
-        hardState: { term: logTerms.at(-1) ?? 0, votedFor: null },
-        identity,
-        base: snapshot?.last ?? { term: 0, index: 0 },
-        snapshot,
-        entries: entriesOf(logTerms, (snapshot?.last.index ?? 0) + 1),
-        applied: snapshot?.last.index ?? 0,
-      },
-      () => 80,
-      () => {
-        this.drawn += 1;
-        return `drawn${this.drawn}`;
-      },
-    );
-  }
-
-  step(input: Input): Output & { readonly all: readonly Message[] } {
-    const output = this.core.step(input);
-    this.identity = output.identity ?? this.identity;
-    const all = [...output.messages, ...output.messagesAfterPersist];
-    if (output.batch === null) return { ...output, all };
-    const { number, last } = output.batch;
-    const after = this.core.step({ type: 'persisted', batch: number, last });
-    this.identity = after.identity ?? this.identity;
-    return { ...output, all: [...all, ...after.messages, ...after.messagesAfterPersist] };
-  }
-
-  receive(message: Message): Output & { readonly all: readonly Message[] } {
-    return this.step({ type: 'receive', message });
-  }
+/** A server with a directory, in the term of its last entry. */
+export function withDirectory(setup: CoreSetup = {}): CoreHarness {
+  const config = { roster: 'r', hasDirectory: true, ...setup.config };
+  return new CoreHarness({ term: setup.log?.at(-1) ?? 0, ...setup, config });
 }
 
 export function member(
@@ -75,35 +32,31 @@ export function from(message: Message, sender: Partial<Sender>, more: object = {
 }
 
 /** A leader of term 1 that is a voter of cluster X; both followers have acknowledged its no-op. */
-export function leader(): Server {
-  const server = new Server(0, member('X', 'mine'));
-  server.step({ type: 'campaign' });
+export function leader(): CoreHarness {
+  const server = withDirectory({ identity: member('X', 'mine') });
+  server.campaign();
   const address = { from: 1, to: 0, term: 1, granted: true } as const;
   server.receive(from({ type: 'preVoteResponse', ...address }, {}));
-  const { all } = server.receive(from({ type: 'requestVoteResponse', ...address }, {}));
-  agree(server, all, [1, 2]);
-  expect(server.core.status).to.include({ role: 'leader', commitIndex: 1 });
+  const elected = server.receive(from({ type: 'requestVoteResponse', ...address }, {}));
+  agree(server, elected, [1, 2]);
+  expect(server.status).to.include({ role: 'leader', commitIndex: 1 });
   return server;
 }
 
 /** These followers take all that a leader sends them, until it has nothing more to say. */
 export function agree(
-  server: Server,
-  sent: readonly Message[],
+  server: CoreHarness,
+  sent: Outcome,
   followers: readonly NodeId[],
   senders: Record<NodeId, Partial<Sender>> = {},
 ): void {
-  const open = [...sent];
-  for (let message = open.shift(); message !== undefined; message = open.shift()) {
-    if (message.type !== 'appendEntries' || !followers.includes(message.to)) continue;
-    open.push(
-      ...server.receive(from(accept(message), { directory: `d${message.to}`, ...senders[message.to] })).all,
-    );
-  }
+  server.replicate(sent, followers, (append) =>
+    from(accept(append), { directory: `d${append.to}`, ...senders[append.to] }),
+  );
 }
 
 /** A learner on this directory reports that it holds the leader's first entry. Returns what the leader sends then. */
-export function caughtUp(server: Server, id: NodeId, directory: string): readonly Message[] {
+export function caughtUp(server: CoreHarness, id: NodeId, directory: string): Outcome {
   const answer = {
     type: 'appendEntriesResponse',
     from: id,
@@ -113,5 +66,5 @@ export function caughtUp(server: Server, id: NodeId, directory: string): readonl
     conflict: null,
   } as const;
   const rest = { matchIndex: 1, commitIndex: 1, sequence: 0, readRound: 0 };
-  return server.receive(from({ ...answer, ...rest }, { directory, standing: 'learner' })).all;
+  return server.receive(from({ ...answer, ...rest }, { directory, standing: 'learner' }));
 }

@@ -4,7 +4,7 @@ import { probePages } from '../../../src/server/api/http/pages.js';
 import { Members } from '../../../src/server/peers/members.js';
 import type { Entry } from '../../../src/raft/types.js';
 import type { StatusSource } from '../../../src/server/replica/statusSource.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { levelStatus, eventually, servers as ours, Service, unlimitedMemory } from './service.js';
 
 function pagesOf(

@@ -4,7 +4,7 @@ import type { AppendEntries } from '../../../src/raft/types.js';
 import { RaftLink } from '../../../src/server/peers/raftLink.js';
 import type { Done, RequestOptions, XmlRpcClient } from '../../../src/wire/xmlrpc/index.js';
 import { serializeValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
-import { accept } from '../../support/coreHarness.js';
+import { accept } from '../../support/coreMessages.js';
 import { until } from '../../support/xmlrpcServer.js';
 import { requests } from './requests.js';
 

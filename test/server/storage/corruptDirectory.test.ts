@@ -14,7 +14,7 @@ import { Prng } from '../../../lab/kit/prng.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/driver/storage.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { BatchWriter, close, load, snapshotUpTo } from './batchWriter.js';
 import { bytesOf, corruptOneFile, filesOf } from './corruption.js';
 import { identity, inMemory, temporaryDirectories } from './dataDirectories.js';

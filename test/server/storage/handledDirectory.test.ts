@@ -7,7 +7,7 @@ import { mock } from 'node:test';
 import { newIdentity } from '../../../src/raft/membership/bootstrap.js';
 import type { StorageBatch } from '../../../src/raft/output.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { BatchWriter, close, load, snapshotUpTo } from './batchWriter.js';
 import { bytesOf } from './corruption.js';
 import { identity, inMemory, refusalOf, temporaryDirectories } from './dataDirectories.js';

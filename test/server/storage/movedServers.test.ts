@@ -6,7 +6,7 @@ import { configurationEntry, type Change } from '../../../src/raft/membership/co
 import { openDirectory } from '../../../src/server/storage/dataDirectory.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { configurationAfter } from '../../support/members.js';
 import { BatchWriter, close, load } from './batchWriter.js';
 import { inMemory, temporaryDirectories } from './dataDirectories.js';

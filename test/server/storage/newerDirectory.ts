@@ -7,7 +7,7 @@ import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { GroupEncoder, seedOf } from '../../../src/server/storage/records.js';
 import { readLog } from '../../../src/server/storage/recovery.js';
 import type { DirectoryOwner } from '../../../src/server/storage/directory.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { BatchWriter } from './batchWriter.js';
 
 /** Writes to a directory as an invented later version might; `exitCode` is that of a server which finds it. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { nothingStored } from '../../../src/driver/storage.js';
 import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { snapshotUpTo, type WithStorage } from './batchWriter.js';
 
 /** A log of which the suite's snapshots come from elsewhere; storages that watch over safety want to know it. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { Entry } from '../../../src/raft/types.js';
 import { nothingStored, type Storage } from '../../../src/driver/storage.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { BatchWriter, type WithStorage } from './batchWriter.js';
 import { itKeepsSnapshots } from './snapshotSuite.js';
 

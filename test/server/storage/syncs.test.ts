@@ -3,7 +3,7 @@ import { constants, readFileSync, readlinkSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { BatchWriter, snapshotUpTo } from './batchWriter.js';
 import { identity, temporaryDirectories } from './dataDirectories.js';
 

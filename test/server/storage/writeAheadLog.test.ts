@@ -16,7 +16,7 @@ import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { Segment } from '../../../src/server/storage/logFiles.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import { nothingStored, type Storage } from '../../../src/driver/storage.js';
-import { entriesOf } from '../../support/coreHarness.js';
+import { entriesOf } from '../../support/coreMessages.js';
 import { BatchWriter, close, load, persist, snapshotUpTo, stage } from './batchWriter.js';
 import { identity, refusalOf, temporaryDirectories } from './dataDirectories.js';
 import { itKeepsTheContractOfStorage } from './suite.js';
