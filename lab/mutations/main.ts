@@ -1,21 +1,17 @@
 import { parseArgs } from 'node:util';
 import { Prng } from '../kit/prng.js';
-import { explorable } from './harmless.js';
 import { allMutations } from './data/index.js';
 import type { Mutation } from './mutation.js';
-import { listing, report, resultLine } from './report.js';
+import { listing, resultLine, summary } from './report.js';
 import { isKilled, runMutations } from './runner.js';
-import { allSuites, explorer, revisionSimulator, type Suite } from './suites.js';
 
 // Injects bugs, one at a time, and expects the tests to detect each. See docs/internals/verification.md.
 
-const usage = `usage: npm run mutations -- [--list] [--only ID,...] [--sample N [--seed N]] [--jobs N] [--seeds N] [--suites NAME,...]
+const usage = `usage: npm run check -- mutations [--list] [--only ID,...] [--sample N [--seed N]] [--jobs N]
   --list    list the mutations with their sources, and run none
   --only    these mutations (default: all)
   --sample  this many of them, picked at random with --seed (default: 1)
   --jobs    how many run at the same time (default: 1)
-  --seeds   runs of the simulators for each (default: 150)
-  --suites  these suites (default: all but "revision simulator" and explorer, which takes the mutations that it should find)
 `;
 
 if (process.argv.some((word) => word === '--help' || word === '-h')) {
@@ -36,8 +32,6 @@ const { values } = parseArgs({
     sample: { type: 'string' },
     seed: { type: 'string', default: '1' },
     jobs: { type: 'string', default: '1' },
-    seeds: { type: 'string', default: '150' },
-    suites: { type: 'string' },
   },
 });
 
@@ -53,34 +47,21 @@ async function run(mutations: readonly Mutation[]): Promise<void> {
   console.error(`${mutations.length} mutations`);
   const results = await runMutations({
     mutations,
-    suites: chosenSuites(),
     jobs: Math.max(1, wholeNumber('jobs', values.jobs)),
-    checksOriginal: true,
     onResult: (result) => console.error(resultLine(result)),
   });
-  console.log(`${report(results)} (${((performance.now() - startedAt) / 1000).toFixed(0)} s)`);
+  console.log(`${summary(results)} (${((performance.now() - startedAt) / 1000).toFixed(0)} s)`);
   process.exitCode = results.every(isKilled) ? 0 : 1;
 }
 
 function chosen(): readonly Mutation[] {
   const { only, sample } = values;
-  const usual = values.suites?.split(',').includes(explorer.name) === true ? explorable : allMutations;
-  const named = only === undefined ? usual : only.split(',').map(byId);
+  const named = only === undefined ? allMutations : only.split(',').map(byId);
   if (sample === undefined) return named;
   const random = new Prng(wholeNumber('seed', values.seed));
   const rest = [...named];
   const count = Math.min(wholeNumber('sample', sample), rest.length);
   return Array.from({ length: count }, () => rest.splice(random.between(0, rest.length - 1), 1)).flat();
-}
-
-function chosenSuites(): Suite[] {
-  const seeds = wholeNumber('seeds', values.seeds);
-  const all = allSuites(seeds);
-  return (values.suites?.split(',') ?? all.map(({ name }) => name)).map((name) => {
-    const suite = [...all, explorer, revisionSimulator(seeds)].find((each) => each.name === name);
-    if (suite === undefined) throw new Error(`there is no suite ${name}`);
-    return suite;
-  });
 }
 
 function byId(id: string): Mutation {

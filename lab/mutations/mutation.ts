@@ -5,26 +5,21 @@ export interface Edit {
   readonly replace: string;
 }
 
-/** An injected bug: a short description, where it was seen, and the edits that introduce it. */
+/** The tests that must fail when a mutation is applied. */
+export interface Killer {
+  /** A file of `npm test`. */
+  readonly file: string;
+  /** A part of the title of a test or of its `describe`, for a file that is slow as a whole. */
+  readonly grep?: string;
+}
+
+/** An injected bug: a short description, where it was seen, the tests that detect it, and the edits that introduce it. */
 export interface Mutation {
   readonly id: string;
   readonly title: string;
   readonly source: string;
+  readonly killer: Killer;
   readonly edits: readonly Edit[];
-  /** The suite to try first. By default, the edited files decide. */
-  readonly suite?: string;
-}
-
-/** A mutation that makes one replacement. */
-export function mutation(
-  id: string,
-  title: string,
-  file: string,
-  find: string,
-  replace: string,
-  source = 'ours',
-): Mutation {
-  return { id, title, source, edits: [{ file, find, replace }] };
 }
 
 /** Thrown when a mutation no longer matches the source. It must be updated, or the run would prove nothing. */

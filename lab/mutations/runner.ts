@@ -1,94 +1,69 @@
+import { runKiller, type Verdict } from './killer.js';
 import type { Mutation } from './mutation.js';
-import { inOrderFor, type Suite, type SuiteResult } from './suites.js';
 import { Workspace } from './workspace.js';
 
-/** The result of one mutation. `suite` is the one that killed it, or the last one that it survived. */
+/** The result of one mutation. */
 export interface Result {
   readonly mutation: Mutation;
-  readonly verdict: SuiteResult;
-  readonly suite: string;
+  readonly verdict: Verdict;
   readonly seconds: number;
 }
 
 /** The options of a run. */
 export interface RunOptions {
   readonly mutations: readonly Mutation[];
-  /** In the order of their cost; the first that fails ends a mutation. */
-  readonly suites: readonly Suite[];
   /** Mutations that are tried at the same time. */
   readonly jobs: number;
-  /** Whether a suite must pass on the unmutated sources, which is checked at its first kill. */
-  readonly checksOriginal: boolean;
-  /** The parts of the tree that are copied for the suites. @default all that any suite needs */
+  /** The parts of the tree that are copied. @default all that the tests need */
   readonly paths?: readonly string[];
   /** Called with each result as it comes. */
   readonly onResult?: (result: Result) => void;
 }
 
 /**
- * Tries mutations on copies of the working tree.
+ * Runs the killer of each mutation on a mutated copy of the working tree, and each killer once on an unchanged copy.
  *
- * @returns the results in the order of the mutations
- * @throws Error when the unmutated sources fail; OutdatedMutation when an edit does not apply
+ * @returns the results in the order in which they came
+ * @throws Error when a killer fails on the unchanged tree; OutdatedMutation when an edit does not apply
  */
-export async function runMutations(options: RunOptions): Promise<Result[]> {
-  const { mutations, suites, onResult } = options;
-  const original = Workspace.ofTree(options.paths);
-  try {
-    const unchecked = new Set(options.checksOriginal ? suites : []);
-    const results = new Array<Result>(mutations.length);
-    let next = 0;
-    const work = async (): Promise<void> => {
-      const copy = original.copy();
-      try {
-        for (let at = next++; at < mutations.length; at = next++) {
-          const mutation = mutations[at];
-          if (mutation === undefined) return;
-          const result = await tryMutation(copy, mutation, suites);
-          const killer = suites.find(({ name }) => name === result.suite && isKilled(result));
-          if (killer !== undefined && unchecked.delete(killer)) await requireGreen(copy, killer);
-          results[at] = result;
-          onResult?.(result);
+export async function runMutations({ mutations, jobs, paths, onResult }: RunOptions): Promise<Result[]> {
+  const waiting = [...mutations];
+  const checkedKillers = new Set<string>();
+  const results: Result[] = [];
+  const work = async (): Promise<void> => {
+    const copy = new Workspace(paths);
+    try {
+      for (let mutation = waiting.shift(); mutation !== undefined; mutation = waiting.shift()) {
+        const killer = JSON.stringify(mutation.killer);
+        if (!checkedKillers.has(killer)) {
+          checkedKillers.add(killer);
+          await requirePass(copy, mutation);
         }
-      } finally {
-        copy.remove();
+        const result = await tryMutation(copy, mutation);
+        results.push(result);
+        onResult?.(result);
       }
-    };
-    await Promise.all(Array.from({ length: options.jobs }, work));
-    return results;
-  } finally {
-    original.remove();
-  }
+    } finally {
+      copy.remove();
+    }
+  };
+  await Promise.all(Array.from({ length: jobs }, work));
+  return results;
 }
 
-/** A mutation that keeps a suite from loading has shown nothing about the tests. */
+/** A mutation that keeps its tests from loading has shown nothing about them. */
 export function isKilled({ verdict }: Result): boolean {
-  return verdict.kind === 'failed' || verdict.kind === 'timedOut';
+  return verdict.kind === 'failed';
 }
 
-async function tryMutation(copy: Workspace, mutation: Mutation, suites: readonly Suite[]): Promise<Result> {
+async function tryMutation(copy: Workspace, mutation: Mutation): Promise<Result> {
   const startedAt = performance.now();
-  const ordered = inOrderFor(mutation, suites);
-  const { suite, verdict } = await copy.withMutation(mutation, () =>
-    firstFailure(copy, ordered, mutation.id),
-  );
-  return { mutation, suite, verdict, seconds: (performance.now() - startedAt) / 1000 };
+  const verdict = await copy.withMutation(mutation, () => runKiller(mutation.killer, copy.directory));
+  return { mutation, verdict, seconds: (performance.now() - startedAt) / 1000 };
 }
 
-async function requireGreen({ directory }: Workspace, { name, run }: Suite): Promise<void> {
-  const verdict = await run(directory);
+async function requirePass({ directory }: Workspace, { id, killer }: Mutation): Promise<void> {
+  const verdict = await runKiller(killer, directory);
   if (verdict.kind !== 'passed')
-    throw new Error(`the unmutated sources fail already, so nothing can be shown: ${name}: ${verdict.by}`);
-}
-
-async function firstFailure(
-  { directory }: Workspace,
-  suites: readonly Suite[],
-  mutationId: string,
-): Promise<{ suite: string; verdict: SuiteResult }> {
-  for (const { name, run } of suites) {
-    const verdict = await run(directory, mutationId);
-    if (verdict.kind !== 'passed') return { suite: name, verdict };
-  }
-  return { suite: suites.at(-1)?.name ?? '', verdict: { kind: 'passed' } };
+    throw new Error(`the killer of ${id} fails on the unchanged tree: ${killer.file}: ${verdict.by}`);
 }

@@ -5,30 +5,18 @@ import { mutate, type Mutation } from './mutation.js';
 
 const root = join(import.meta.dirname, '..', '..');
 
-const needed = [
-  ...['src', 'lab', 'chaos', 'test', 'scripts', 'docs'],
-  ...['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'],
-  ...['run-server.sh', 'run-client.sh', 'run-tester.sh'],
-];
+const needed = ['src', 'lab', 'chaos', 'test', 'docs', 'package.json'];
 
 /** A copy of the sources and tests in a fresh directory; the packages are shared by a link. */
 export class Workspace {
+  readonly directory = realpathSync(mkdtempSync(join(tmpdir(), 'surfstore-mutation-')));
   private readonly removeAtExit = (): void => rmSync(this.directory, { recursive: true, force: true });
 
-  private constructor(
-    readonly directory: string,
-    private readonly paths: readonly string[],
-  ) {
+  /** Copies these parts of the working tree as it is now. */
+  constructor(paths: readonly string[] = needed) {
     process.once('exit', this.removeAtExit);
-  }
-
-  /** Of the working tree as it is now. */
-  static ofTree(paths: readonly string[] = needed): Workspace {
-    return Workspace.copyOf(root, paths);
-  }
-
-  copy(): Workspace {
-    return Workspace.copyOf(this.directory, this.paths);
+    for (const name of paths) cpSync(join(root, name), join(this.directory, name), { recursive: true });
+    symlinkSync(realpathSync(join(root, 'node_modules')), join(this.directory, 'node_modules'));
   }
 
   /**
@@ -46,7 +34,6 @@ export class Workspace {
       return await action();
     } finally {
       this.write(originals);
-      rmSync(join(this.directory, 'dist'), { recursive: true, force: true });
     }
   }
 
@@ -57,13 +44,6 @@ export class Workspace {
   remove(): void {
     process.removeListener('exit', this.removeAtExit);
     this.removeAtExit();
-  }
-
-  private static copyOf(origin: string, paths: readonly string[]): Workspace {
-    const directory = realpathSync(mkdtempSync(join(tmpdir(), 'surfstore-mutation-')));
-    for (const name of paths) cpSync(join(origin, name), join(directory, name), { recursive: true });
-    symlinkSync(realpathSync(join(root, 'node_modules')), join(directory, 'node_modules'));
-    return new Workspace(directory, paths);
   }
 }
 

@@ -1,254 +1,216 @@
 import type { Mutation } from '../mutation.js';
 
-const leader = 'src/raft/leader.ts';
-const readIndex = 'src/raft/readIndex.ts';
-const roles = 'src/raft/roles.ts';
-const pending = 'src/driver/pendingRequests.ts';
-const node = 'src/driver/raftNode.ts';
-const files = 'src/server/service/fileService.ts';
-
-export const readsAndClients: readonly Mutation[] = [
+/** Bugs in linearizable reads, at the leader and at followers. */
+export const reads: readonly Mutation[] = [
   {
-    id: 't32',
-    title: "a read does not wait for the entry that opened the leader's term",
-    source: 'etcd#7331, redisraft PR#22',
-    edits: [
-      {
-        file: leader,
-        find: 'Math.max(this.termStartIndex, this.conditionalCommitIndex)',
-        replace: 'this.state.commitIndex',
-      },
-    ],
-  },
-  {
-    id: 't33a',
-    title: 'a read joins a round that is already in flight',
-    source: 'etcd#20418',
-    edits: [
-      { file: readIndex, find: 'this.counter += 1;', replace: 'if (!this.isWaiting) this.counter += 1;' },
-    ],
-  },
-  {
-    id: 't33b',
-    title: 'round numbers are used again',
-    source: 'etcd#20418',
-    edits: [
-      {
-        file: readIndex,
-        find: '    this.waiting.splice(0, this.head);\n',
-        replace:
-          '    this.waiting.splice(0, this.head);\n    if (this.waiting.length === 0) this.counter = 0;\n',
-      },
-    ],
-  },
-  {
-    id: 't34',
-    title: 'a read is answered before a majority has',
-    source: 'd-engine#381, hashicorp #603',
+    id: 'aw12',
+    title: "a follower's statement of another term confirms its read",
+    source: 'ours',
+    killer: { file: 'test/raft/followerCalls.test.ts' },
     edits: [
       {
         file: 'src/raft/leader.ts',
-        find: 'majorityReached(echoed, this.state.majority)',
-        replace: 'this.reads.round',
+        find: 'confirmation?.term !== term ||',
+        replace: 'confirmation === undefined || term < 0 ||',
       },
     ],
   },
   {
-    id: 't35a',
-    title: 'a read does not wait for its index to be applied',
-    source: 'etcd#13464',
+    id: 'aw13',
+    title: 'a leader and one follower confirm a read among five servers',
+    source: 'ours',
+    killer: { file: 'test/raft/followerCalls.test.ts' },
     edits: [
       {
-        file: pending,
-        find: 'if (index <= lastApplied) this.answer(request, undefined);',
-        replace: 'if (index >= 0) this.answer(request, undefined);',
+        file: 'src/raft/leader.ts',
+        find: ' || majority > 2 || commitIndex',
+        replace: ' || majority < 0 || commitIndex',
       },
     ],
   },
   {
-    id: 't35b',
-    title: 'a read does not wait for its index to be committed',
-    source: 'etcd#13464',
-    edits: [{ file: readIndex, find: ' || first.index > commitIndex) break;', replace: ') break;' }],
-  },
-  {
-    id: 't36',
-    title: 'recent contact with a majority counts as its word: a lease',
-    source: 'etcd, config.go on leases',
+    id: 'aw14',
+    title: 'a directory that is no voter confirms its own read',
+    source: 'ours',
+    killer: { file: 'test/raft/followerCalls.test.ts' },
     edits: [
       {
-        file: leader,
-        find: '(const { isVoter, ackedRound } of this.followers.values()) echoed.push(isVoter ? ackedRound : 0);',
-        replace:
-          '(const { contactTicks, ackedRound } of this.followers.values())\n      echoed.push((contactTicks ?? 1e9) < state.config.stickyTicks ? reads.round : ackedRound);',
+        file: 'src/raft/leader.ts',
+        find: 'progress?.isVoter !== true ||',
+        replace: 'progress === undefined ||',
       },
     ],
   },
   {
-    id: 't37',
-    title: 'waiting reads are forgotten when the leader steps down',
-    source: 'etcd PR#6275, openraft FailPendingReads',
+    id: 'aw15',
+    title: 'an earlier incarnation of a directory confirms its own read',
+    source: 'ours',
+    killer: { file: 'test/raft/followerCalls.test.ts' },
+    edits: [
+      { file: 'src/raft/leader.ts', find: ' && confirmation.run === run', replace: ' && run.length >= 0' },
+    ],
+  },
+  {
+    id: 'c11',
+    title: 'a read shows less than a follower has shown before',
+    source: 'ours, seen in the simulator',
+    killer: { file: 'test/paper/section5_4_followerCommits.test.ts' },
     edits: [
       {
-        file: roles,
-        find: "      state.draft.dropped.push({ request, reason: 'notLeader', leader: leaderId });\n",
-        replace: '      if (request < 0) return;\n',
+        file: 'src/raft/leader.ts',
+        find: 'Math.max(this.termStartIndex, this.conditionalCommitIndex)',
+        replace: 'Math.max(this.state.commitIndex, this.termStartIndex)',
       },
     ],
   },
   {
-    id: 't38',
-    title: 'waiting writers are not told when the leader steps down',
-    source: 'openraft PR#500, libraft#5',
+    id: 'c14',
+    title: 'a read shows less than a follower has shown after a conditional commit in a heartbeat',
+    source: 'ours',
+    killer: { file: 'test/paper/section5_4_followerCommits.test.ts' },
     edits: [
       {
-        file: node,
-        find: '    if (this.leading)\n      pending.failWrites(',
-        replace: '    if (this.leading && options.raft.id < 0)\n      pending.failWrites(',
+        file: 'src/raft/leader.ts',
+        find: '      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, conditionalCommit);\n',
+        replace: '',
       },
     ],
   },
   {
-    id: 't39',
-    title: "a writer is answered by another leader's entry at its index",
-    source: 'PySyncObj',
+    id: 'q18',
+    title: 'a learner confirms reads',
+    source: 'ours',
+    killer: { file: 'test/paper/dissertation4_membership.test.ts' },
     edits: [
       {
-        file: pending,
-        find: 'if (write.term === term) this.applied.push(',
-        replace: 'if (write.term >= 0) this.applied.push(',
+        file: 'src/raft/leader.ts',
+        find: 'echoed.push(isVoter ? ackedRound : 0);',
+        replace: 'echoed.push(isVoter || ackedRound > 0 ? ackedRound : 0);',
       },
     ],
   },
   {
-    id: 't40',
-    title: 'the client sends an update again, under another request id, although it may have been done',
-    source: 'ra#145, curvine#676',
+    id: 'q72',
+    title: 'a follower that has not answered gets a read index',
+    source: 'ours',
+    killer: { file: 'test/raft/lineage.test.ts' },
+    edits: [{ file: 'src/raft/leader.ts', find: ' && config.isForgetful === true', replace: ' && false' }],
+  },
+  {
+    id: 's04',
+    title: 'the refusal of an outdated append echoes its read round',
+    source: 'ours',
+    killer: { file: 'test/paper/section5_1_terms.test.ts' },
     edits: [
       {
-        file: 'src/client/cluster/caller.ts',
-        find: 'const attempt = await this.attempt(server, callFor(request), operation);',
-        replace:
-          "if (operation.outcome === 'unknown') request = { clientId: 'another', sequence: 1 };\n      const attempt = await this.attempt(server, callFor(request), operation);",
+        file: 'src/raft/follower.ts',
+        find: '{ ...outdated, readRound: 0 }',
+        replace: "{ ...outdated, readRound: outdated.type === 'appendEntries' ? outdated.readRound : 0 }",
       },
     ],
   },
   {
-    id: 't41a',
-    title: 'a write that waited at a step-down is said not to be done',
-    source: 'hashicorp PR#561, Jepsen Redis-Raft',
+    id: 's05',
+    title: 'a rejection by the consistency check does not echo the read round',
+    source: 'ours',
+    killer: { file: 'test/paper/section5_3_follower.test.ts' },
     edits: [
       {
-        file: 'src/protocol/errors.ts',
-        find: "steppedDown: { word: 'steppedDown', code: 4, outcome: 'unknown' }",
-        replace: "steppedDown: { word: 'steppedDown', code: 4, outcome: 'notDone' }",
+        file: 'src/raft/follower.ts',
+        find: 'this.answerAppend(request, false, 0, log.conflictHint',
+        replace: 'this.answerAppend({ ...request, readRound: 0 }, false, 0, log.conflictHint',
       },
     ],
   },
   {
-    id: 't41b',
-    title: 'a broken connection is said to have carried nothing',
-    source: 'hashicorp PR#561, Jepsen Redis-Raft',
-    edits: [
-      {
-        file: 'src/client/cluster/failures.ts',
-        find: "outcome: sent ? 'unknown' : 'notDone'",
-        replace: "outcome: 'notDone'",
-      },
-    ],
-  },
-  {
-    id: 't41c',
-    title: 'a write at a leader that fell silent is said not to be done',
-    source: 'hashicorp PR#561, Jepsen Redis-Raft',
-    edits: [
-      {
-        file: 'src/client/cluster/leaderWatch.ts',
-        find: "outcome: 'unknown'",
-        replace: "outcome: 'notDone'",
-      },
-    ],
-  },
-  {
-    id: 't42a',
-    title: 'an append without an answer stays in flight for ever',
-    source: 'etcd heartbeat_resp_recovers_from_probing.txt',
+    id: 's06',
+    title: 'a read round that the leader never began is believed',
+    source: 'ours',
+    killer: { file: 'test/paper/section8_reads.test.ts' },
     edits: [
       {
         file: 'src/raft/progress.ts',
-        find: '    if (this.inFlightTicks >= inFlightTicksMax) this.unreachable();\n',
-        replace: '',
+        find: 'if (readRound <= newestRound) this.ackedRound',
+        replace: 'if (readRound <= newestRound || readRound > 0) this.ackedRound',
       },
     ],
   },
   {
-    id: 't42b',
-    title: 'a failed append stays in flight',
-    source: 'etcd heartbeat_resp_recovers_from_probing.txt',
+    id: 's55',
+    title: 'answers to chunks do not confirm reads',
+    source: 'ours',
+    killer: { file: 'test/paper/section7_leader.test.ts' },
     edits: [
       {
-        file: 'src/raft/progress.ts',
-        find: '    this.inFlight = [];\n',
-        replace: '',
+        file: 'src/raft/leader.ts',
+        find: '    progress.echoed(response',
+        replace: "    if (response.type !== 'installSnapshotResponse') progress.echoed(response",
       },
     ],
   },
   {
-    id: 't43a',
-    title: 'updates are visible before they are committed',
-    source: 'the assignment',
+    id: 's98',
+    title: 'a follower answers reads from what it has',
+    source: 'ours',
+    killer: { file: 'test/driver/leaderRouterReads.test.ts' },
     edits: [
       {
-        file: 'src/raft/state.ts',
-        find: 'Math.min(this.commitIndex, this.log.stableIndex)',
-        replace: 'this.log.stableIndex',
-      },
-    ],
-  },
-  {
-    id: 't43b',
-    title: 'tester_getversion fails on a crashed server',
-    source: 'the assignment',
-    edits: [
-      {
-        file: files,
-        find: 'return whenReady(node.whenReplayed(),',
-        replace: 'this.requireRunning();\nreturn whenReady(node.whenReplayed(),',
-      },
-    ],
-  },
-  {
-    id: 't44',
-    title: 'a crashed server goes on taking in messages',
-    source: 'the assignment',
-    edits: [
-      {
-        file: node,
-        find: '    this.core = undefined;\n    this.leading = false;\n',
-        replace: '    this.leading = false;\n',
-      },
-      {
-        file: node,
-        find: '      this.lifecycle.requireRunning();\n      this.peers.called(request.from);',
-        replace: '      this.peers.called(request.from);',
-      },
-    ],
-  },
-  {
-    id: 't45',
-    title: 'the version is checked when the call comes, not when it is applied',
-    source: 'known kind, bug 45',
-    edits: [
-      {
-        file: 'src/server/stateMachine/fileMetadata.ts',
-        find: "    if (version !== this.versionOf(name) + 1) return 'refused';\n",
-        replace: '',
-      },
-      {
-        file: files,
-        find: "return proposed.then((result) => requireKnown(result) === 'applied');",
+        file: 'src/driver/leaderRouter.ts',
+        find: "target === 'here' ? this.node.read() : this.readThrough(target);",
         replace:
-          'const isNext = version === this.replica.state.files.versionOf(name) + 1; return proposed.then(() => isNext);',
+          "target === 'here' ? this.node.read() : { promise: Promise.resolve(), cancel: () => undefined };",
+      },
+    ],
+  },
+  {
+    id: 's99',
+    title: "a follower does not wait until it has applied the leader's read index",
+    source: 'ours',
+    killer: { file: 'test/driver/leaderRouterReads.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/leaderRouter.ts',
+        find: 'this.node.whenApplied(confirmed)',
+        replace: 'this.node.whenApplied(confirmed * 0)',
+      },
+    ],
+  },
+  {
+    id: 's100',
+    title: 'the leader gives its commit index for a read, and asks nobody',
+    source: 'ours',
+    killer: { file: 'test/server/api/peerProposals.test.ts' },
+    edits: [
+      {
+        file: 'src/server/api/xmlrpc/peerMethods.ts',
+        find: 'log.readAsLeader(caller, from, confirmationOf(caller)).then(() => node.lastApplied)',
+        replace: 'Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)',
+      },
+    ],
+  },
+  {
+    id: 's101',
+    title: 'who waits for an index to be applied is answered at once',
+    source: 'ours',
+    killer: { file: 'test/driver/whenApplied.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/raftNode.ts',
+        find: 'this.pending.confirmRead(call.request, index);',
+        replace: 'this.pending.confirmRead(call.request, 0);',
+      },
+    ],
+  },
+  {
+    id: 's117',
+    title: 'a read through the leader joins a call that is already in flight',
+    source: 'etcd#20418',
+    killer: { file: 'test/driver/sharedReadIndex.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/sharedReadIndex.ts',
+        find: 'const round = this.next ?? this.openRound();',
+        replace: 'const round = this.inFlight ?? this.next ?? this.openRound();',
       },
     ],
   },

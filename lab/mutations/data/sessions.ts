@@ -1,49 +1,42 @@
-import { type Mutation, mutation } from '../mutation.js';
+import type { Mutation } from '../mutation.js';
 
-const sessions = 'src/server/stateMachine/sessions.ts';
-const recentlyUsed = 'src/server/stateMachine/sessions.ts';
-const state = 'src/server/stateMachine/serviceState.ts';
-const commands = 'src/protocol/command.ts';
-const router = 'src/driver/leaderRouter.ts';
-const clientSessions = 'src/protocol/clientSessions.ts';
-const clusterCaller = 'src/client/cluster/caller.ts';
-const node = 'src/driver/raftNode.ts';
-const retries = 'ra#145, curvine#676';
-const ours = 'ours';
-
-/** Retries that take effect once, and calls on any server. */
-export const sessionMutations: readonly Mutation[] = [
+/** Bugs in sessions, which let a retried write take effect once. */
+export const sessions: readonly Mutation[] = [
   {
-    id: 't40b',
-    title: 'a retry is applied again',
-    source: retries,
-    edits: [{ file: sessions, find: 'isRetry ? known.result : run()', replace: 'run()' }],
-  },
-  {
-    id: 't40c',
-    title: 'the version check makes a refusal of a retried update',
-    source: retries,
+    id: 'aw16',
+    title: 'a forwarded write without a request id gets the result of an equal entry',
+    source: 'ours',
+    killer: { file: 'test/server/replica/localResults.test.ts' },
     edits: [
       {
-        file: state,
-        find: 'if (command.request === undefined) return',
-        replace: "if (command.request === undefined || command.type === 'updateFile') return",
+        file: 'src/server/stateMachine/serviceState.ts',
+        find: '    if (command.request === undefined) return definitionOf(command).apply(this.commandTarget, command, index);',
+        replace:
+          '    if (command.request === undefined) {\n      const result = definitionOf(command).apply(this.commandTarget, command, index);\n      this.onRequestResult?.(entry.command, result);\n      return result;\n    }',
       },
     ],
   },
   {
-    id: 's89',
-    title: 'a retry is not told what became of the request',
-    source: ours,
-    edits: [{ file: sessions, find: 'isRetry ? known.result : run()', replace: "isRetry ? 'none' : run()" }],
+    id: 'rv2',
+    title: 'a retry of a transaction gets a new revision',
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/transaction.test.ts' },
+    edits: [
+      {
+        file: 'src/server/stateMachine/sessions.ts',
+        find: 'isRetry ? known.result : run()',
+        replace: "isRetry && !known.result.startsWith('applied:') ? known.result : run()",
+      },
+    ],
   },
   {
     id: 's90',
     title: 'snapshots leave the sessions out',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessionSnapshots.test.ts' },
     edits: [
       {
-        file: state,
+        file: 'src/server/stateMachine/serviceState.ts',
         find: '      this.sessions.records(),\n',
         replace: '',
       },
@@ -52,10 +45,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's91',
     title: 'sessions of a snapshot come in the order of its records',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessionSnapshots.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: '[...remembered].sort(([, a], [, b]) => a.usedAt - b.usedAt)',
         replace: '[...remembered]',
       },
@@ -65,23 +59,23 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's92',
     title: 'the names of requests that were forgotten stay in memory',
     source: 'ours: found in review',
-    edits: [{ file: recentlyUsed, find: '    this.places.delete(place.key);\n', replace: '' }],
-  },
-  {
-    id: 's93',
-    title: 'the newest session is forgotten instead of the oldest',
-    source: ours,
+    killer: { file: 'test/server/stateMachine/recentlyUsed.test.ts', grep: 'when new ones come for ever' },
     edits: [
-      { file: recentlyUsed, find: 'this.forget(this.end.newer)', replace: 'this.forget(this.end.older)' },
+      {
+        file: 'src/server/stateMachine/sessions.ts',
+        find: '    this.places.delete(place.key);\n',
+        replace: '',
+      },
     ],
   },
   {
     id: 's94',
     title: 'the session that was opened first is forgotten, however lively it is',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: recentlyUsed,
+        file: 'src/server/stateMachine/sessions.ts',
         find: '    else place.leave();\n    place.enterBefore(this.end);\n',
         replace: '    if (known === undefined) place.enterBefore(this.end);\n',
       },
@@ -90,10 +84,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's95',
     title: 'an old request is applied after its successor',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: "    if (known !== undefined && sequence < known.sequence) return 'stale';\n",
         replace: '',
       },
@@ -102,10 +97,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's96',
     title: 'a request of a session that is not open is done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: "    if (known === undefined && !isSingle && !this.mayOpen(request, index)) return 'sessionExpired';\n",
         replace: '',
       },
@@ -114,71 +110,24 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's97',
     title: 'another command with the same request id is taken for a retry',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: "    if (isRetry && known.print !== print) return 'reused';\n",
         replace: '',
       },
     ],
   },
   {
-    id: 's98',
-    title: 'a follower answers reads from what it has',
-    source: ours,
-    edits: [
-      {
-        file: router,
-        find: "target === 'here' ? this.node.read() : this.readThrough(target);",
-        replace:
-          "target === 'here' ? this.node.read() : { promise: Promise.resolve(), cancel: () => undefined };",
-      },
-    ],
-  },
-  {
-    id: 's99',
-    title: "a follower does not wait until it has applied the leader's read index",
-    source: ours,
-    edits: [
-      {
-        file: router,
-        find: 'this.node.whenApplied(confirmed)',
-        replace: 'this.node.whenApplied(confirmed * 0)',
-      },
-    ],
-  },
-  {
-    id: 's100',
-    title: 'the leader gives its commit index for a read, and asks nobody',
-    source: ours,
-    edits: [
-      {
-        file: 'src/server/api/xmlrpc/peerMethods.ts',
-        find: 'log.readAsLeader(caller, from, confirmationOf(caller)).then(() => node.lastApplied)',
-        replace: 'Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)',
-      },
-    ],
-  },
-  {
-    id: 's101',
-    title: 'who waits for an index to be applied is answered at once',
-    source: ours,
-    edits: [
-      {
-        file: node,
-        find: 'this.pending.confirmRead(call.request, index);',
-        replace: 'this.pending.confirmRead(call.request, 0);',
-      },
-    ],
-  },
-  {
     id: 's102',
     title: 'a forwarded write without a response is reported as not done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/driver/leaderRouterEnds.test.ts' },
     edits: [
       {
-        file: router,
+        file: 'src/driver/leaderRouter.ts',
         find: "new WriteInDoubtError('timedOut', late + last,",
         replace: "new WriteInDoubtError('noLeader', late + last,",
       },
@@ -187,10 +136,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's103',
     title: 'the last refusal of a write hides that an attempt before it may have been done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/driver/leaderRouter.test.ts' },
     edits: [
       {
-        file: router,
+        file: 'src/driver/leaderRouter.ts',
         find: 'if (!mayBeDone) return error;',
         replace: "if (!mayBeDone || error.outcome === 'notDone') return error;",
       },
@@ -199,16 +149,24 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's104',
     title: 'a result does not tell that an attempt before may have been done',
-    source: ours,
-    edits: [{ file: router, find: 'repeated: this.mayBeDone }', replace: 'repeated: false }' }],
+    source: 'ours',
+    killer: { file: 'test/driver/leaderRouter.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/leaderRouter.ts',
+        find: 'repeated: this.mayBeDone }',
+        replace: 'repeated: false }',
+      },
+    ],
   },
   {
     id: 's105',
     title: 'a write that was given to a leader which was replaced counts as not done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/driver/leaderRouter.test.ts' },
     edits: [
       {
-        file: router,
+        file: 'src/driver/leaderRouter.ts',
         find: '      this.attempt.cancel();\n      this.mayBeDone = true;\n',
         replace: '      this.attempt.cancel();\n',
       },
@@ -217,10 +175,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's106',
     title: 'each attempt at a write is a request of its own',
-    source: retries,
+    source: 'ra#145, curvine#676',
+    killer: { file: 'test/driver/leaderRouter.test.ts' },
     edits: [
       {
-        file: router,
+        file: 'src/driver/leaderRouter.ts',
         find: 'this.calls.propose(target, command, waitMsMax, urgency),',
         replace:
           'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, ""), waitMsMax, urgency),',
@@ -230,36 +189,13 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's107',
     title: 'a number is given to the next request although its own may still be done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/driver/clientSessions.test.ts' },
     edits: [
       {
-        file: clientSessions,
+        file: 'src/protocol/clientSessions.ts',
         find: "if (how === 'used') session.lastSequence = sequence;",
         replace: "if (how !== 'used') session.lastSequence = sequence - 1;",
-      },
-    ],
-  },
-  {
-    id: 's112',
-    title: 'a server remembers one session less than it may',
-    source: ours,
-    edits: [
-      {
-        file: recentlyUsed,
-        find: 'if (this.entries.size > this.max) this.forget',
-        replace: 'if (this.entries.size >= this.max) this.forget',
-      },
-    ],
-  },
-  {
-    id: 's115',
-    title: 'a write goes on waiting for a leader that was replaced',
-    source: ours,
-    edits: [
-      {
-        file: router,
-        find: "if (this.attempt?.target === 'here') return;",
-        replace: 'if (this.attempt !== undefined) return;',
       },
     ],
   },
@@ -267,6 +203,7 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's116',
     title: 'a connection to the leader that broke is said to have carried nothing',
     source: 'hashicorp PR#561, Jepsen Redis-Raft',
+    killer: { file: 'test/server/peers/leaderCalls.test.ts' },
     edits: [
       {
         file: 'src/server/peers/leaderCalls.ts',
@@ -276,22 +213,11 @@ export const sessionMutations: readonly Mutation[] = [
     ],
   },
   {
-    id: 's117',
-    title: 'a read through the leader joins a call that is already in flight',
-    source: 'etcd#20418',
-    edits: [
-      {
-        file: 'src/driver/sharedReadIndex.ts',
-        find: 'const round = this.next ?? this.openRound();',
-        replace: 'const round = this.inFlight ?? this.next ?? this.openRound();',
-      },
-    ],
-  },
-  {
     id: 's118',
     title:
       'a write whose name was forgotten is sent under a new one, whatever an attempt before may have done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/api/keyValueService.test.ts' },
     edits: [
       {
         file: 'src/server/service/replicatedLog.ts',
@@ -303,7 +229,8 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's119',
     title: 'the number of a write that may have been done is used for the next one',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/api/keyValueService.test.ts' },
     edits: [
       {
         file: 'src/server/service/replicatedLog.ts',
@@ -316,29 +243,12 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's120',
     title: 'requests with a name of their own have sessions forgotten',
     source: 'ours: found in review',
-    edits: [{ file: sessions, find: 'isSingle ? this.singles : this.opened', replace: 'this.opened' }],
-  },
-  {
-    id: 's121',
-    title: 'any number of calls may wait for a leader',
-    source: 'etcd MaxUncommittedEntriesSize, scylladb PR#31402',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: router,
-        find: 'if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)',
-        replace: 'if (this.open.size >= callsMax && this.waitingChars + chars > charsMax)',
-      },
-    ],
-  },
-  {
-    id: 's150',
-    title: 'the first request of a session that is not open is taken for that of a new client',
-    source: 'ours: a hole that was documented',
-    edits: [
-      {
-        file: sessions,
-        find: 'known === undefined && !isSingle',
-        replace: 'known === undefined && sequence > 1',
+        file: 'src/server/stateMachine/sessions.ts',
+        find: 'isSingle ? this.singles : this.opened',
+        replace: 'this.opened',
       },
     ],
   },
@@ -346,15 +256,23 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's150b',
     title: 'a client that has named itself must open a session first',
     source: 'ours: programs written for an earlier version could not write',
-    edits: [{ file: sessions, find: 'return opens === true;', replace: 'return false;' }],
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
+    edits: [
+      {
+        file: 'src/server/stateMachine/sessions.ts',
+        find: 'return opens === true;',
+        replace: 'return false;',
+      },
+    ],
   },
   {
     id: 's150c',
     title: 'any request of an unknown client that has named itself is done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/command.test.ts' },
     edits: [
       {
-        file: commands,
+        file: 'src/protocol/command.ts',
         find: 'sequence === 1 && mayBeClientChosen',
         replace: 'sequence > 0 && mayBeClientChosen',
       },
@@ -364,9 +282,10 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's150d',
     title: 'what an earlier version refused is done when its log is read again',
     source: 'ours: found in review',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: '!this.mayOpen(request, index)',
         replace: '!(sequence === 1 && /[^0-9]/.test(clientId)) && !this.mayOpen(request, index)',
       },
@@ -375,7 +294,8 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's150e',
     title: 'a retry is taken for another request because an earlier version wrote the first attempt',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
         file: 'src/server/stateMachine/entry/forms.ts',
@@ -387,10 +307,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's150f',
     title: 'the session of a server is opened again however long ago its server made it up',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: 'index > opens && index - opens <= this.sessionsMax',
         replace: 'index > opens',
       },
@@ -399,7 +320,8 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's150g',
     title: 'each server takes the same ids for the sessions in which it numbers writes',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/api/keyValueService.test.ts' },
     edits: [
       {
         file: 'src/server/service/replicatedLog.ts',
@@ -409,66 +331,39 @@ export const sessionMutations: readonly Mutation[] = [
     ],
   },
   {
-    id: 's150h',
-    title: 'a client that calls itself by a number must open a session first',
-    source: 'ours: programs written for an earlier version could not write',
-    edits: [{ file: commands, find: 'clientId.length <= NO_SALT.length || ', replace: '' }],
-  },
-  {
-    id: 's150i',
-    title: 'the id of a session is taken for a name that its client has chosen',
-    source: ours,
-    edits: [{ file: commands, find: '<= NO_SALT.length ||', replace: '> NO_SALT.length ||' }],
-  },
-  {
-    id: 's150j',
-    title: 'a key can be made that no URL can name',
-    source: ours,
-    edits: [
-      {
-        file: 'src/server/service/keyValueService.ts',
-        find: 'if ((await this.get(key, context)) === undefined)',
-        replace: "if (key === '')",
-      },
-    ],
-  },
-  {
     id: 's151',
     title: 'the id of a session is the number of those that are open',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: 'const sessionId = `${index}${salt}`;',
         replace: 'const sessionId = String(this.opened.size + 1);',
       },
     ],
   },
   {
-    id: 's152',
-    title: 'snapshots leave out sessions that have had no request',
-    source: ours,
+    id: 's153',
+    title: 'sessions are forgotten by the time of a server, not by the order of the log',
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessionSnapshots.test.ts' },
     edits: [
       {
-        file: sessions,
-        find: '[{ s: fieldsOf(id, session) }]',
-        replace: 'session.sequence === 0 ? [] : [{ s: fieldsOf(id, session) }]',
+        file: 'src/server/stateMachine/sessions.ts',
+        find: 'print: 0, usedAt: index }',
+        replace: 'print: 0, usedAt: Date.now() }',
       },
     ],
   },
   {
-    id: 's153',
-    title: 'sessions are forgotten by the time of a server, not by the order of the log',
-    source: ours,
-    edits: [{ file: sessions, find: 'print: 0, usedAt: index }', replace: 'print: 0, usedAt: Date.now() }' }],
-  },
-  {
     id: 's154',
     title: 'a session that is opened is not counted among those that are remembered',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/sessions.test.ts' },
     edits: [
       {
-        file: sessions,
+        file: 'src/server/stateMachine/sessions.ts',
         find: 'this.opened.use(sessionId, {',
         replace: 'new RecentlyUsed<LastRequest>(this.sessionsMax).use(sessionId, {',
       },
@@ -477,10 +372,14 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's155',
     title: 'a client sends a write in a new session although it may have been done in the old one',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/client/keyValueClient.test.ts',
+      grep: 'of a session leave a write open that may have been done',
+    },
     edits: [
       {
-        file: clusterCaller,
+        file: 'src/client/cluster/caller.ts',
         find: "if (!write.leaveSession() || operation.outcome === 'unknown') return attempt;",
         replace: 'if (!write.leaveSession()) return attempt;',
       },
@@ -489,10 +388,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's156',
     title: 'a client uses a session again that is forgotten',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/driver/clientSessions.test.ts' },
     edits: [
       {
-        file: clientSessions,
+        file: 'src/protocol/clientSessions.ts',
         find: "if (how === 'expired') {",
         replace: "if (how === 'expired' && !ended) {",
       },
@@ -501,10 +401,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's157',
     title: 'a write without a request id is sent again although it may have been done',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/client/requestIds.test.ts' },
     edits: [
       {
-        file: clusterCaller,
+        file: 'src/client/cluster/caller.ts',
         find: "if ('value' in attempt || attempt.failure.outcome === 'notDone') return attempt;",
         replace: 'if (server.id >= 0) return attempt;',
       },
@@ -513,10 +414,11 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's158',
     title: 'a write counts as possibly done because the opening of its session may have been',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/client/requestIds.test.ts' },
     edits: [
       {
-        file: clusterCaller,
+        file: 'src/client/cluster/caller.ts',
         find: "return { failure: { ...failure, outcome: 'notDone' } };",
         replace: 'return { failure };',
       },
@@ -525,7 +427,8 @@ export const sessionMutations: readonly Mutation[] = [
   {
     id: 's159',
     title: 'a server says that a write may have been done when it could not open a session for it',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/api/keyValueService.test.ts' },
     edits: [
       {
         file: 'src/server/service/replicatedLog.ts',
@@ -535,11 +438,4 @@ export const sessionMutations: readonly Mutation[] = [
       },
     ],
   },
-  mutation(
-    'rv2',
-    'a retry of a transaction gets a new revision',
-    sessions,
-    'isRetry ? known.result : run()',
-    "isRetry && !known.result.startsWith('applied:') ? known.result : run()",
-  ),
 ];

@@ -1,24 +1,152 @@
-import { type Mutation, mutation } from '../mutation.js';
+import type { Mutation } from '../mutation.js';
 
-const ours = 'our own';
-const storage = 'src/server/storage/writeAheadLog.ts';
-const recovery = 'src/server/storage/recovery.ts';
-const records = 'src/server/storage/records.ts';
-const segments = 'src/server/storage/logFiles.ts';
-const snapshots = 'src/server/storage/snapshotFiles.ts';
-const directory = 'src/server/storage/directory.ts';
-const levels = 'src/server/upgrade/levels.ts';
-const migrate = 'src/server/upgrade/leveldb/migrate.ts';
-
-/** The data directory. */
-export const storageMutations: readonly Mutation[] = [
+/** Bugs in the data directory, and in the order of writes to it. */
+export const storage: readonly Mutation[] = [
+  {
+    id: 'lv11',
+    title: 'a directory holds the raise of the level, and has the old format',
+    source: 'ours',
+    killer: { file: 'test/server/upgrade/directory.test.ts' },
+    edits: [
+      {
+        file: 'src/server/storage/writeAheadLog.ts',
+        find: 'if (level > 0) await',
+        replace: 'if (level > 1) await',
+      },
+    ],
+  },
+  {
+    id: 'lv12',
+    title: 'a snapshot of level 1 leaves the old format',
+    source: 'ours',
+    killer: { file: 'test/server/upgrade/directory.test.ts' },
+    edits: [
+      {
+        file: 'src/server/storage/writeAheadLog.ts',
+        find: 'await this.makeFitFor(this.levelIn(first));',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 's11',
+    title: 'a disk that fails while its server is crashed is forgotten',
+    source: 'ours',
+    killer: { file: 'test/driver/acrossCrashes.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/persistQueue.ts',
+        find: '      if (error !== null) {\n',
+        replace: '      if (error !== null && epoch === this.epoch) {\n',
+      },
+    ],
+  },
+  {
+    id: 's24',
+    title: 'a write from before the crash vouches for the log after it',
+    source: 'ours',
+    killer: { file: 'test/driver/persistQueue.test.ts' },
+    edits: [
+      { file: 'src/driver/persistQueue.ts', find: '      if (epoch !== this.epoch) return;\n', replace: '' },
+    ],
+  },
+  {
+    id: 's25',
+    title: 'an acknowledgement overtakes the write that it speaks of',
+    source: 'ours',
+    killer: { file: 'test/driver/persistQueue.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/persistQueue.ts',
+        find: '    else if (newest !== undefined) pushAll(newest.deliveries, deliveries);\n',
+        replace: '    else if (newest === undefined && this.epoch < 0) return;\n',
+      },
+    ],
+  },
+  {
+    id: 's46',
+    title: 'the log stays on the disk when a snapshot replaces it',
+    source: 'figure 13',
+    killer: { file: 'test/paper/section7_follower.test.ts' },
+    edits: [
+      {
+        file: 'src/raft/snapshot.ts',
+        find: '  if (state.log.lastIndex >= state.log.firstIndex) state.changes.truncateFrom = state.log.firstIndex;\n',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 's47',
+    title: 'the disk is not told where the log begins after a snapshot',
+    source: 'figure 13',
+    killer: { file: 'test/driver/snapshots.test.ts' },
+    edits: [{ file: 'src/raft/snapshot.ts', find: '  state.changes.compactTo = last;\n', replace: '' }],
+  },
+  {
+    id: 's57',
+    title: 'a snapshot is acknowledged before it is durable',
+    source: 'figure 13',
+    killer: { file: 'test/paper/section7_follower.test.ts' },
+    edits: [
+      {
+        file: 'src/raft/follower.ts',
+        find: 'if (matchIndex > 0) state.sendAfterPersist(response);\n    else state.send',
+        replace: 'state.send',
+      },
+    ],
+  },
+  {
+    id: 's68',
+    title: 'a received snapshot is ready before it is stored',
+    source: 'ours',
+    killer: { file: 'test/driver/snapshotReceiver.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/snapshotReceiver.ts',
+        find: 'this.parts.storage.stage({ ...snapshot, chunks: incoming }, this.whenStaged());',
+        replace:
+          'this.parts.storage.stage({ ...snapshot, chunks: incoming }, () => undefined);\nthis.prepare({ ...snapshot, chunks: incoming });',
+      },
+    ],
+  },
+  {
+    id: 's69',
+    title: 'a new process begins with an empty state machine although its log is compacted',
+    source: 'ours',
+    killer: { file: 'test/driver/snapshots.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/snapshots.ts',
+        find: 'snapshot !== null && snapshot.last.index > stateMachine.lastApplied;',
+        replace: 'snapshot !== null && snapshot.last.index < 0;',
+      },
+    ],
+  },
+  {
+    id: 's70',
+    title: 'a snapshot that was begun before a crash is stored after it',
+    source: 'ours',
+    killer: { file: 'test/driver/snapshots.test.ts' },
+    edits: [
+      {
+        file: 'src/driver/snapshots.ts',
+        find: '  cancel(): void {\n    this.epoch += 1;\n    this.taker.cancel();\n',
+        replace: '  cancel(): void {\n',
+      },
+    ],
+  },
   {
     id: 's80',
     title: 'a write is acknowledged while it is on its way',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'gives back the newest term and vote',
+    },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: '    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);\n',
         replace: '    void this.writer.write(bytes).catch(() => undefined);\n',
       },
@@ -28,9 +156,13 @@ export const storageMutations: readonly Mutation[] = [
     id: 's81',
     title: 'a failed write is forgotten, and the next one tried',
     source: 'hashicorp#503',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'fails everything that waits and everything later, once each',
+    },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: '      this.failure ??= storageErrorOf(this.directory, doing, error);\n',
         replace:
           '      if (doing.length === 0) this.failure ??= storageErrorOf(this.directory, doing, error);\n',
@@ -40,16 +172,30 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 's82',
     title: 'the end of the log may be missing',
-    source: ours,
-    edits: [{ file: recovery, find: 'if (replay.groups < acknowledged)', replace: 'if (replay.groups < 0)' }],
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'is refused when the number of acknowledged groups is ahead',
+    },
+    edits: [
+      {
+        file: 'src/server/storage/recovery.ts',
+        find: 'if (replay.groups < acknowledged)',
+        replace: 'if (replay.groups < 0)',
+      },
+    ],
   },
   {
     id: 's83',
     title: 'the checksum of a group covers its head alone',
     source: 'robustness table: corruption in the middle',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'says which file is corrupt, and at which byte',
+    },
     edits: [
       {
-        file: records,
+        file: 'src/server/storage/records.ts',
         find: 'return crc32(bytes.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length), header);',
         replace: 'return length < 0 ? 0 : header;',
       },
@@ -59,53 +205,34 @@ export const storageMutations: readonly Mutation[] = [
     id: 's84',
     title: 'a segment of another directory passes for one of this',
     source: 'stale segments that are used again',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'does not take a segment of another directory, or one under',
+    },
     edits: [
       {
-        file: records,
+        file: 'src/server/storage/records.ts',
         find: 'return crc32(`${logId}/${segment}`);',
         replace: 'return crc32(`${logId.length}/${segment}`);',
       },
     ],
   },
   {
-    id: 'w01',
-    title: 'a segment under the number of another passes for it',
-    source: 'stale segments that are used again',
-    edits: [
-      {
-        file: records,
-        find: 'return crc32(`${logId}/${segment}`);',
-        replace: 'return segment < 0 ? 0 : crc32(logId);',
-      },
-      {
-        file: recovery,
-        find: 'if (!isFirst && group.number !== this.groups + 1)',
-        replace: 'if (isFirst && group.number < 1)',
-      },
-      {
-        file: recovery,
-        find: 'if (entry.index !== last.index + 1 ||',
-        replace: 'if (entry.index > last.index + 1 ||',
-      },
-      {
-        file: recovery,
-        find: '} else if (!isDeepStrictEqual(record.meta, this.meta))',
-        replace: '} else if (name.length === 0)',
-      },
-    ],
-  },
-  {
     id: 's85',
     title: 'a snapshot may lack its last chunk',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'is refused, now and later, or loads exactly as it was',
+    },
     edits: [
       {
-        file: snapshots,
+        file: 'src/server/storage/snapshotFiles.ts',
         find: 'while (offsets.length < record.chunkCount)',
         replace: 'while (offsets.length + 1 < record.chunkCount)',
       },
       {
-        file: snapshots,
+        file: 'src/server/storage/snapshotFiles.ts',
         find: 'if (from !== record.bytes || digest !== record.digest)',
         replace: 'if (from > record.bytes && digest !== record.digest)',
       },
@@ -114,15 +241,24 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 's86',
     title: 'the directory of another server will do',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'refuses another server’s, and says whose it is',
+    },
     edits: [
-      { file: directory, find: 'if (server !== claimant.server)', replace: 'if (claimant.server < 0)' },
+      {
+        file: 'src/server/storage/directory.ts',
+        find: 'if (server !== claimant.server)',
+        replace: 'if (claimant.server < 0)',
+      },
     ],
   },
   {
     id: 's87',
     title: 'the directory of another cluster will do',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/storage/writeAheadLog.test.ts', grep: 'refuses another cluster’s' },
     edits: [
       {
         file: 'src/server/storage/directory.ts',
@@ -134,7 +270,8 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 's88',
     title: 'a batch without a term and a vote forgets those of the batch before',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/storage/writeAheadLog.test.ts', grep: 'a new process finds the snapshot' },
     edits: [
       {
         file: 'src/server/storage/logMeta.ts',
@@ -142,7 +279,7 @@ export const storageMutations: readonly Mutation[] = [
         replace: 'hardState: batch.hardState ?? { term: current.hardState.term, votedFor: null },',
       },
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: '      if (batch.hardState !== null) encoder.hardState(batch.hardState);\n',
         replace:
           '      encoder.hardState(batch.hardState ?? { term: this.meta.hardState.term, votedFor: null });\n',
@@ -150,12 +287,44 @@ export const storageMutations: readonly Mutation[] = [
     ],
   },
   {
+    id: 'w01',
+    title: 'a segment under the number of another passes for it',
+    source: 'stale segments that are used again',
+    killer: { file: 'test/server/storage/corruptDirectory.test.ts', grep: 'does not replay the stale bytes' },
+    edits: [
+      {
+        file: 'src/server/storage/records.ts',
+        find: 'return crc32(`${logId}/${segment}`);',
+        replace: 'return segment < 0 ? 0 : crc32(logId);',
+      },
+      {
+        file: 'src/server/storage/recovery.ts',
+        find: 'if (!isFirst && group.number !== this.groups + 1)',
+        replace: 'if (isFirst && group.number < 1)',
+      },
+      {
+        file: 'src/server/storage/recovery.ts',
+        find: 'if (entry.index !== last.index + 1 ||',
+        replace: 'if (entry.index > last.index + 1 ||',
+      },
+      {
+        file: 'src/server/storage/recovery.ts',
+        find: '} else if (!isDeepStrictEqual(record.meta, this.meta))',
+        replace: '} else if (name.length === 0)',
+      },
+    ],
+  },
+  {
     id: 'w02',
     title: 'what a torn write left behind stays there',
     source: 'torn group',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'removes what is behind the end before it goes on: nothing of',
+    },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: '  if (isTorn) await segment.zero(end.position);\n',
         replace: '  if (isTorn && end.position < 0) await segment.zero(end.position);\n',
       },
@@ -165,17 +334,26 @@ export const storageMutations: readonly Mutation[] = [
     id: 'w03',
     title: 'corruption in the middle of the log is mistaken for a torn write',
     source: 'torn group',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'says which file is corrupt, and at which byte',
+    },
     edits: [
-      { file: recovery, find: '  if (later !== null)\n', replace: '  if (later !== null && later < 0)\n' },
+      {
+        file: 'src/server/storage/recovery.ts',
+        find: '  if (later !== null)\n',
+        replace: '  if (later !== null && later < 0)\n',
+      },
     ],
   },
   {
     id: 'w04',
     title: 'the name of a new segment is not made durable',
     source: 'missing sync of a directory',
+    killer: { file: 'test/server/storage/syncs.test.ts' },
     edits: [
       {
-        file: segments,
+        file: 'src/server/storage/logFiles.ts',
         find: '    await syncDirectory(directory);\n',
         replace: '    if (number < 0) await syncDirectory(directory);\n',
       },
@@ -185,9 +363,10 @@ export const storageMutations: readonly Mutation[] = [
     id: 'w05',
     title: 'a directory says whose it is before its log is durable',
     source: 'wrong order of syncs',
+    killer: { file: 'test/server/storage/syncs.test.ts' },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: '  const segment = await Segment.create(directory, 1, sizes.first);\n',
         replace:
           '  await writeOwner(directory, owner, logId);\n  const segment = await Segment.create(directory, 1, sizes.first);\n',
@@ -197,16 +376,27 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w06',
     title: 'the writes to the log are not synced',
-    source: ours,
-    edits: [{ file: segments, find: 'constants.O_RDWR | constants.O_DSYNC', replace: 'constants.O_RDWR' }],
+    source: 'ours',
+    killer: { file: 'test/server/storage/syncs.test.ts' },
+    edits: [
+      {
+        file: 'src/server/storage/logFiles.ts',
+        find: 'constants.O_RDWR | constants.O_DSYNC',
+        replace: 'constants.O_RDWR',
+      },
+    ],
   },
   {
     id: 'w07',
     title: 'a segment is deleted although the log has entries in it',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'writes what gathers during one sync with the next one',
+    },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: 'if (first.number === this.writer.number || first.highestIndex > base.index) break;',
         replace: 'if (first.number === this.writer.number || base.index < 0) break;',
       },
@@ -215,10 +405,14 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w08',
     title: 'a snapshot is deleted while a follower receives it',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'a snapshot can be read as long as the log goes on from',
+    },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: 'record.last.index < base.index)',
         replace: 'record.last.index <= base.index)',
       },
@@ -228,9 +422,13 @@ export const storageMutations: readonly Mutation[] = [
     id: 'w09',
     title: 'a group counts as acknowledged before it is written',
     source: 'wrong order of syncs',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'what failed is not there later, and what was acknowledged is',
+    },
     edits: [
       {
-        file: storage,
+        file: 'src/server/storage/writeAheadLog.ts',
         find: '    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);\n    this.acknowledged.write(number);\n',
         replace:
           '    this.acknowledged.write(number);\n    while (!(await this.writer.write(bytes))) bytes = this.encode(changes, number);\n',
@@ -240,7 +438,11 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w10',
     title: 'two processes may use one directory',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/storage/writeAheadLog.test.ts',
+      grep: 'refuses one that is in use, and leaves it alone',
+    },
     edits: [
       {
         file: 'src/server/storage/directoryLock.ts',
@@ -252,7 +454,8 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w11',
     title: 'text that UTF-8 cannot hold becomes another one',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/storage/writeAheadLog.test.ts', grep: 'keeps commands of any text' },
     edits: [
       {
         file: 'src/server/storage/textEncodings.ts',
@@ -265,9 +468,13 @@ export const storageMutations: readonly Mutation[] = [
     id: 'w12',
     title: 'a torn write is mistaken for corruption',
     source: 'torn group',
+    killer: {
+      file: 'test/server/storage/corruptDirectory.test.ts',
+      grep: 'loads as after some group that was not acknowledged before',
+    },
     edits: [
       {
-        file: recovery,
+        file: 'src/server/storage/recovery.ts',
         find: '  replay.isTorn = true;\n',
         replace: "  throw new Corruption('something is behind the end');\n",
       },
@@ -276,19 +483,28 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w13',
     title: 'the event loop keeps writing to a disk that has stalled',
-    source: ours,
-    edits: [{ file: segments, find: '      this.remaining = this.probation;\n', replace: '' }],
+    source: 'ours',
+    killer: { file: 'test/server/storage/diskPace.test.ts' },
+    edits: [
+      {
+        file: 'src/server/storage/logFiles.ts',
+        find: '      this.remaining = this.probation;\n',
+        replace: '',
+      },
+    ],
   },
   {
     id: 'w14',
     title: 'the event loop writes to a disk that is slow for good',
-    source: ours,
-    edits: [{ file: segments, find: 'ms < QUICK_MS ? 1 : 0', replace: '1' }],
+    source: 'ours',
+    killer: { file: 'test/server/storage/diskPace.test.ts' },
+    edits: [{ file: 'src/server/storage/logFiles.ts', find: 'ms < QUICK_MS ? 1 : 0', replace: '1' }],
   },
   {
     id: 'w15',
     title: 'a command of a newer version is skipped',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/stateMachine/newerVersion.test.ts' },
     edits: [
       {
         file: 'src/server/stateMachine/serviceState.ts',
@@ -300,13 +516,21 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w16',
     title: 'a server takes part before it notices that a newer version wrote its log',
-    source: ours,
-    edits: [{ file: recovery, find: 'find((index) => index > base.index)', replace: 'find(() => false)' }],
+    source: 'ours',
+    killer: { file: 'test/server/storage/newerData.test.ts' },
+    edits: [
+      {
+        file: 'src/server/storage/recovery.ts',
+        find: 'find((index) => index > base.index)',
+        replace: 'find(() => false)',
+      },
+    ],
   },
   {
     id: 'w17',
     title: 'a directory of a newer version is reported as corrupt, with the advice to remove it',
-    source: ours,
+    source: 'ours',
+    killer: { file: 'test/server/storage/newerData.test.ts' },
     edits: [
       {
         file: 'src/server/storage/storage.ts',
@@ -318,24 +542,40 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w18',
     title: 'a client named by digits loses its session when its log is brought over',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/upgrade/leveldb/migrate.test.ts',
+      grep: 'marks the requests that opened a session, those of clients',
+    },
     edits: [
-      { file: migrate, find: 'return isOpening ?', replace: 'return command.length < 0 && isOpening ?' },
+      {
+        file: 'src/server/upgrade/leveldb/migrate.ts',
+        find: 'return isOpening ?',
+        replace: 'return command.length < 0 && isOpening ?',
+      },
     ],
   },
   {
     id: 'w19',
     title: 'a migrated directory bootstraps a cluster',
     source: 'two emptied servers elect each other',
-    edits: [{ file: migrate, find: ", standing: 'voter' }", replace: ' }' }],
+    killer: {
+      file: 'test/server/upgrade/leveldb/migrate.test.ts',
+      grep: 'belongs to the same cluster as those of the other servers',
+    },
+    edits: [{ file: 'src/server/upgrade/leveldb/migrate.ts', find: ", standing: 'voter' }", replace: ' }' }],
   },
   {
     id: 'w20',
     title: 'files that were not moved before the process ended are forgotten',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/upgrade/leveldb/migrate.test.ts',
+      grep: 'is intact, in the old or the new format, at whichever step',
+    },
     edits: [
       {
-        file: migrate,
+        file: 'src/server/upgrade/leveldb/migrate.ts',
         find: 'return names.includes(LEVEL) || names.includes(WORK);',
         replace: 'return names.includes(LEVEL);',
       },
@@ -344,7 +584,11 @@ export const storageMutations: readonly Mutation[] = [
   {
     id: 'w21',
     title: 'the end of an older log may be missing',
-    source: ours,
+    source: 'ours',
+    killer: {
+      file: 'test/server/upgrade/leveldb/corruptDatabase.test.ts',
+      grep: 'is refused with an explanation and left as it was found, or',
+    },
     edits: [
       {
         file: 'src/server/upgrade/leveldb/levelDatabase.ts',
@@ -353,39 +597,4 @@ export const storageMutations: readonly Mutation[] = [
       },
     ],
   },
-  mutation(
-    'lv11',
-    'a directory holds the raise of the level, and has the old format',
-    storage,
-    'if (level > 0) await',
-    'if (level > 1) await',
-  ),
-  mutation(
-    'lv12',
-    'a snapshot of level 1 leaves the old format',
-    storage,
-    'await this.makeFitFor(this.levelIn(first));',
-    '',
-  ),
-  mutation(
-    'lv13',
-    "every leader's raise of the level sets the budget of the history",
-    levels,
-    'if (isBootstrap) return',
-    'if (!isEmpty) return',
-  ),
-  mutation(
-    'lv14',
-    'the requests of a release below the lowest level are accepted',
-    levels,
-    'this.requireUnfenced(request.from);',
-    '',
-  ),
-  mutation(
-    'lv15',
-    'an older release is accepted until the log is applied',
-    levels,
-    'if (level >= this.current) this.fenced',
-    'if (level >= this.options.level.current) this.fenced',
-  ),
 ];

@@ -5,13 +5,6 @@ import { countedKinds, flagsOf, type ClusterModel } from '../../../lab/explore/m
 import { replayTrace, shorten } from '../../../lab/explore/trace.js';
 import { RaftLog } from '../../../src/raft/log.js';
 import { Progress } from '../../../src/raft/progress.js';
-import {
-  beyondTheModel,
-  coreMutations,
-  harmless,
-  harmlessByArgument,
-  idsIn,
-} from '../../../lab/mutations/harmless.js';
 import { planted, search } from './support.js';
 
 /** The verdict of a search with the reduction, which must be the same without it. */
@@ -138,11 +131,5 @@ describe('model checker: models', () => {
     expect(read(countedKinds.map((name) => `--${name} 1`).join(' '))).to.throw('set one of the bounds to 0');
     expect(read('--corner')).to.throw('add --seconds');
     expect(read('--corner 1 --seconds 1 --terms 2')).to.throw('cannot be used with');
-  });
-
-  it('excuses only mutations of the core, each once', () => {
-    const excused = [harmless, harmlessByArgument, beyondTheModel].flatMap(idsIn);
-    expect(coreMutations.map(({ id }) => id)).to.include.members(excused);
-    expect(new Set(excused).size).to.equal(excused.length);
   });
 });

@@ -1,15 +1,20 @@
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { transform } from 'esbuild';
 import { allMutations } from '../../../lab/mutations/data/index.js';
 import { bugCount, unexpressed } from '../../../lab/mutations/data/unexpressed.js';
 import { mutate, OutdatedMutation, type Mutation } from '../../../lab/mutations/mutation.js';
-import { report } from '../../../lab/mutations/report.js';
-import { isKilled, runMutations, type RunOptions } from '../../../lab/mutations/runner.js';
-import { allSuites, inOrderFor, type Suite, type SuiteResult } from '../../../lab/mutations/suites.js';
+import { resultLine, summary } from '../../../lab/mutations/report.js';
+import { isKilled, runMutations, type Result } from '../../../lab/mutations/runner.js';
 import { readSource } from '../../../lab/mutations/workspace.js';
+
+/** The text of a test file, and of the files beside it that it imports, which may hold shared suites. */
+function withItsSuites(file: string): string {
+  const text = readSource(file);
+  const imported = [...text.matchAll(/ from '\.\/(\w+)\.js'/g)].map(([, name = '']) => `${name}.ts`);
+  return [text, ...imported.map((name) => readSource(join(dirname(file), name)))].join('\n');
+}
 
 describe('mutations', () => {
   it('all still apply, each edit exactly once', () => {
@@ -17,17 +22,17 @@ describe('mutations', () => {
   });
 
   // A mutant that does not load would fail the nightly run whose sample has it.
-  it('all leave code that can be parsed', async function () {
-    this.timeout(60_000);
+  it('all leave code that can be parsed', async () => {
     for (const mutation of allMutations)
       for (const [file, text] of mutate(mutation, readSource))
         await transform(text, { loader: 'ts', sourcefile: `${mutation.id}: ${file}` });
   });
 
-  it('are first tried by the suite that they name', () => {
-    const suites = allSuites(1);
-    for (const mutation of allMutations.filter(({ suite }) => suite !== undefined))
-      expect(inOrderFor(mutation, suites)[0]?.name, mutation.id).to.equal(mutation.suite);
+  it('each name a file of `npm test`, and a title that it has', () => {
+    for (const { id, killer } of allMutations) {
+      expect(killer.file, id).to.match(/^test\/.*\.test\.ts$/);
+      expect(withItsSuites(killer.file).includes(killer.grep ?? ''), id).to.equal(true);
+    }
   });
 
   it('have names of their own', () => {
@@ -44,27 +49,22 @@ describe('mutations', () => {
   });
 });
 
-describe('the mutation runner', function () {
-  this.timeout(60_000);
-
+describe('the mutation runner', () => {
   const file = 'src/raft/config.ts';
+  const killer = { file: 'test/raft/quorum.test.ts' };
   const mutation = (find: string, replace = 'other'): Mutation => ({
     id: 'm1',
     title: 'title',
     source: 'source',
+    killer,
     edits: [{ file, find, replace }],
   });
-  const verdictOf = (verdict: SuiteResult, name = 'suite'): Suite => ({
-    name,
-    run: () => Promise.resolve(verdict),
-  });
-  const options = (...suites: Suite[]): RunOptions => ({
-    mutations: [mutation('Math.floor')],
-    suites,
-    paths: [file],
-    jobs: 1,
-    checksOriginal: false,
-  });
+  const run = (...mutations: Mutation[]): Promise<Result[]> =>
+    runMutations({
+      mutations,
+      jobs: 1,
+      paths: ['package.json', 'src/raft', 'src/util', 'test/raft', 'test/support'],
+    });
 
   it('shows its usage when it is asked for help', () => {
     const main = join(import.meta.dirname, '..', '..', '..', 'lab', 'mutations', 'main.ts');
@@ -72,7 +72,7 @@ describe('the mutation runner', function () {
       encoding: 'utf8',
     });
     expect({ status, stderr }).to.deep.equal({ status: 0, stderr: '' });
-    expect(stdout).to.match(/^usage: npm run mutations -- /);
+    expect(stdout).to.match(/^usage: npm run check -- mutations /);
   });
 
   it('refuses a mutation whose text is not there, is there twice, or changes nothing', () => {
@@ -91,48 +91,22 @@ describe('the mutation runner', function () {
     expect(mutate(twice, () => 'a b').get(file)).to.equal('x y');
   });
 
-  it('tries the suites in order and stops at the first that fails', async () => {
-    const passed = verdictOf({ kind: 'passed' }, 'first');
-    const failed = verdictOf({ kind: 'failed', by: 'a rule' }, 'second');
-    const never: Suite = { name: 'third', run: () => Promise.reject(new Error('not to be run')) };
-    const [result] = await runMutations(options(passed, failed, never));
-    expect(result).to.deep.include({ suite: 'second', verdict: { kind: 'failed', by: 'a rule' } });
-  });
-
-  it('shows the suites one mutation at a time', async () => {
-    const seen: string[] = [];
-    const run = (directory: string): Promise<SuiteResult> => {
-      seen.push(...(readFileSync(join(directory, file), 'utf8').match(/mutant\d/g) ?? []));
-      return Promise.resolve({ kind: 'passed' });
-    };
-    const mutations = [mutation('Math.floor', 'mutant1'), mutation('2 ** 32', 'mutant2')];
-    await runMutations({ ...options({ name: 'suite', run }), mutations });
-    expect(seen).to.deep.equal(['mutant1', 'mutant2']);
-  });
-
-  it('calls a mutation that nothing notices a survivor, and one that does not load no proof', async () => {
-    const survived = await runMutations(options(verdictOf({ kind: 'passed' })));
-    const broken = await runMutations(options(verdictOf({ kind: 'broken', by: 'SyntaxError' })));
-    expect([...survived, ...broken].map(isKilled)).to.deep.equal([false, false]);
-    expect(report([...survived, ...broken]))
-      .to.contain('SURVIVED')
-      .and.contain('BROKEN')
-      .and.contain('0 killed');
-  });
-
-  it('counts a time-out as killed, and says so', async () => {
-    const results = await runMutations(
-      options(verdictOf({ kind: 'timedOut', by: 'time-out of 9 s, a seed' })),
+  it('tries one mutation at a time, and tells a kill from a survivor and from a mutant that does not load', async () => {
+    const results = await run(
+      { ...mutation('Math.floor', 'Math.ceil'), id: 'wrong' },
+      { ...mutation('Math.floor', '(Math.floor)'), id: 'same' },
+      { ...mutation('Math.floor', ')'), id: 'bad' },
     );
-    expect(results.map(isKilled)).to.deep.equal([true]);
-    expect(report(results)).to.contain('suite: time-out of 9 s, a seed').and.contain('1 killed');
+    expect(results.map(isKilled)).to.deep.equal([true, false, false]);
+    expect(results.map(resultLine).join('\n')).to.match(
+      /killed by test\/raft\/quorum.*\n.*SURVIVED.*\n.*BROKEN/,
+    );
+    expect(summary(results)).to.equal('3 mutations, 1 killed; not killed: same,bad');
   });
 
-  it('shows nothing when the unmutated sources fail already', async () => {
-    const failing = options(verdictOf({ kind: 'failed', by: 'a rule' }));
-    const error: unknown = await runMutations({ ...failing, checksOriginal: true }).catch(
-      (reason: unknown) => reason,
-    );
-    expect(error).to.be.an('error').with.property('message').that.contains('unmutated sources fail already');
+  it('refuses a killer that does not pass on the unchanged tree, such as one that selects no test', async () => {
+    const selectsNothing = { ...mutation('Math.floor'), killer: { ...killer, grep: 'no such title' } };
+    const error: unknown = await run(selectsNothing).catch((reason: unknown) => reason);
+    expect(error).to.be.an('error').with.property('message').that.contains('fails on the unchanged tree');
   });
 });

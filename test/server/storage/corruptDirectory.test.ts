@@ -117,6 +117,13 @@ describe('a corrupt data directory', function () {
         .with.property('kind', 'damaged');
     }
   });
+
+  it('does not replay the stale bytes of an earlier segment that fill the prepared one', async () => {
+    const directory = copy();
+    const [earlier = 'none', prepared = 'none'] = segmentsOf(directory).slice(-2);
+    copyFileSync(join(directory, earlier), join(directory, prepared));
+    expect(await outcomeOf(directory)).to.deep.equal(whole.state);
+  });
 });
 
 describe('every byte of a small data directory', function () {
