@@ -121,7 +121,7 @@ export default tseslint.config(
     },
   },
   {
-    files: ['{test,lab/cluster,lab/system}/**/*.ts'],
+    files: ['{test,lab/cluster}/**/*.ts'],
     rules: { '@typescript-eslint/no-unused-expressions': 'off' },
   },
   {

@@ -25,6 +25,17 @@ const DEBIAN = {
   'python3-etcd3gw': '/usr/bin/python3 -c "import etcd3gw"',
   'python3-oslotest': '/usr/bin/python3 -c "import oslotest"',
   'python3-tooz': '/usr/bin/python3 -c "import tooz"',
+  strace: 'command -v strace',
+  'ruby-xmlrpc': 'ruby -rxmlrpc/client -e1',
+  'librpc-xml-perl': 'perl -MRPC::XML::Client -e1',
+  'liblwp-protocol-https-perl': 'perl -MLWP::Protocol::https -e1',
+  'php-cli': 'command -v php',
+  'php-curl': 'php -r "curl_init();"',
+  'php-xmlrpc': 'php -r "xmlrpc_encode(1);"',
+  'default-jdk-headless': 'command -v javac',
+  'libaxmlrpc-java': 'test -f /usr/share/java/axmlrpc.jar',
+  'libxmlrpc-core-c3-dev': 'command -v xmlrpc-c-config',
+  'libcurl4-openssl-dev': 'command -v curl-config',
 };
 const CONDA_FORGE = {
   'kubernetes-client': 'command -v kubectl',

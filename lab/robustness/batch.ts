@@ -2,31 +2,39 @@ import { Program } from '../cluster/program.js';
 import { SKIPPED } from '../etcd/installation.js';
 import { commandOf } from './plan.js';
 
+/** Lists of arguments of `npm run check`, and how many of them run at the same time. */
+export interface Stage {
+  readonly runs: IterableIterator<readonly string[]>;
+  readonly jobs: number;
+}
+
 /**
  * Runs each list of arguments of `npm run check` in a process of its own, so that a failure cannot affect the next run.
  * Prints the last line of each run, and all output of a run that fails.
  *
  * @returns the exit code
  */
-export async function runBatch(runs: IterableIterator<readonly string[]>, jobs: number): Promise<number> {
+export async function runBatch(stages: readonly Stage[]): Promise<number> {
   const counts = { passed: 0, skipped: 0, FAILED: 0 };
   const failures: string[] = [];
   const running = new Set<Program>();
   const interrupted = new AbortController();
+  const wasInterrupted = (): boolean => interrupted.signal.aborted;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => {
       interrupted.abort();
       // Each run removes its own servers and mounts.
       for (const program of running) program.signal('SIGTERM');
     });
-  const work = async (): Promise<void> => {
+  const work = async (runs: Stage['runs']): Promise<void> => {
     for (const args of runs) {
+      if (wasInterrupted()) return;
       const startedAt = performance.now();
       const program = new Program(['bash', 'scripts/check.sh', ...args]);
       running.add(program);
       const status = await program.closed;
       running.delete(program);
-      if (interrupted.signal.aborted) return;
+      if (wasInterrupted()) return;
       const result = status === 0 ? 'passed' : status === SKIPPED ? 'skipped' : 'FAILED';
       counts[result] += 1;
       if (result === 'FAILED') failures.push(`to repeat: ${commandOf(args)}\n`);
@@ -36,11 +44,11 @@ export async function runBatch(runs: IterableIterator<readonly string[]>, jobs: 
       console.log(`${result} in ${seconds} s: ${commandOf(args)}\n${output?.replace(/^/gm, '    ') ?? ''}`);
     }
   };
-  await Promise.all(Array.from({ length: jobs }, work));
+  for (const { runs, jobs } of stages) await Promise.all(Array.from({ length: jobs }, () => work(runs)));
   console.log(
     `${failures.join('')}runs that passed: ${counts.passed}, failed: ${counts.FAILED}, were skipped: ${counts.skipped}`,
   );
-  if (interrupted.signal.aborted) return 130;
+  if (wasInterrupted()) return 130;
   if (counts.FAILED > 0) return 1;
   return counts.passed === 0 ? SKIPPED : 0;
 }

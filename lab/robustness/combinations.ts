@@ -6,12 +6,15 @@ import { workloads } from './workloads/index.js';
 
 const combinable = Object.entries(faults).filter(([, { planNeeds }]) => planNeeds?.workloads === undefined);
 
+const drawnWorkloads = Object.keys(workloads).filter((name) => workloads[name]?.installs !== true);
+
 export const transientFaults = Object.keys(faults).filter((name) => faults[name]?.isTransient);
 
 /** One plan for each fault, with every workload to which it applies. */
 export function matrix(): Partial<Plan>[] {
-  return Object.entries(faults).map(([name, { isTransient, planNeeds }]) => ({
-    workloads: Object.keys(workloads),
+  const unscripted = Object.entries(faults).filter(([, { isScripted }]) => isScripted !== true);
+  return unscripted.map(([name, { isTransient, planNeeds }]) => ({
+    workloads: Object.keys(workloads).filter((name) => workloads[name]?.isSolitary !== true),
     faults: [name],
     rounds: isTransient === true ? 4 : 2,
     ...planNeeds,
@@ -24,7 +27,7 @@ export function randomPlan(seed: number): Partial<Plan> {
   const pair = prng.shuffle(combinable).slice(0, 2);
   const plan = {
     seed,
-    workloads: prng.shuffle(Object.keys(workloads)).slice(0, 2),
+    workloads: prng.shuffle(drawnWorkloads).slice(0, 2),
     faults: pair.map(([name]) => name),
     during: prng.chance(0.7) ? prng.shuffle(transientFaults).slice(0, 2) : [],
     servers: prng.pick([3, 3, 4, 5]),
@@ -32,4 +35,11 @@ export function randomPlan(seed: number): Partial<Plan> {
     seconds: 30,
   };
   return pair.reduce<Partial<Plan>>((all, [, { planNeeds }]) => ({ ...all, ...planNeeds }), plan);
+}
+
+/** The runs of a plan: one for each fault if all are scripted, and otherwise the plan itself. */
+export function runsOf(plan: Partial<Plan>): Partial<Plan>[] {
+  const { faults: names = [] } = plan;
+  if (names.length === 0 || !names.every((name) => faults[name]?.isScripted)) return [plan];
+  return names.map((name) => ({ ...faults[name]?.planNeeds, ...plan, faults: [name] }));
 }

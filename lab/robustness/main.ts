@@ -5,9 +5,10 @@ import { redirectWarnings } from '../../src/client/cluster/warnings.js';
 import { disksOption, linksOption } from '../cluster/unequalServers.js';
 import { exitOnBadUsage, wholeNumber, positive } from '../kit/flagValues.js';
 import { runBatch } from './batch.js';
-import { matrix, randomPlan, transientFaults } from './combinations.js';
+import { matrix, randomPlan, runsOf, transientFaults } from './combinations.js';
 import { faults } from './faults/index.js';
 import { dataKinds } from './full/dataKinds.js';
+import { needsIdleMachine, nightlyRuns } from './night.js';
 import { defaultPlan, expectations, flagsOf, optionalParts, type Plan } from './plan.js';
 import { runAndExit } from './report.js';
 import { scenarios, type Scenario } from './scenarios.js';
@@ -20,10 +21,8 @@ redirectWarnings(() => undefined);
 interface Flags extends Partial<Plan> {
   readonly seed: number;
   readonly all?: boolean;
-  readonly short?: boolean;
-  readonly long?: boolean;
-  readonly except?: readonly string[];
-  readonly turns: number;
+  readonly night?: boolean;
+  readonly programs?: boolean;
   readonly matrix?: boolean;
   readonly random?: number;
   readonly jobs: number;
@@ -39,7 +38,11 @@ const command = new Command('robustness')
   .addOption(listOf('--faults', 'injected in this order', Object.keys(faults)))
   .addOption(listOf('--during', 'one of these is injected during each fault', transientFaults))
   .addOption(listOf('--expect', 'further checks, which only some faults allow', expectations))
-  .option('--rounds <n>', `inject the list of faults this often (default: ${defaultPlan.rounds})`, positive)
+  .option(
+    '--rounds <n>',
+    `inject the list of faults this often; also the bursts of an overload, and the trees of reverts (default: ${defaultPlan.rounds})`,
+    positive,
+  )
   .option('--seconds <n>', 'and for at least this long', wholeNumber)
   .option('--servers <n>', `servers at the start (default: ${defaultPlan.servers})`, positive)
   .option(
@@ -48,6 +51,12 @@ const command = new Command('robustness')
     positive,
   )
   .option('--transactions <n>', 'etcd creates at least this many keys beside canceled streams', wholeNumber)
+  .option('--files <n>', `in the trees of folders and rescue (default: ${defaultPlan.files})`, positive)
+  .option(
+    '--data-mib <n>',
+    `the large file of folders, and the keys of backup (default: ${defaultPlan.dataMib})`,
+    wholeNumber,
+  )
   .option(
     '--snapshot-entries <n>',
     `passed to the servers (default: ${defaultPlan.snapshotEntries})`,
@@ -88,6 +97,8 @@ const command = new Command('robustness')
     `of each server (default: ${HEAP_MIB.usual}, or ${HEAP_MIB.full} with --full)`,
     positive,
   )
+  .option('--memory <MiB>', 'the resident memory that no server may exceed (default: 1024)', positive)
+  .option('--filled', 'an overload begins with a full store and a full history')
   .option(
     '--from <file>',
     'the program with which an upgrade begins (default: the last release)',
@@ -97,63 +108,64 @@ const command = new Command('robustness')
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 30)
   .optionsGroup('Many runs:')
   .option('--all', 'every scenario')
-  .option('--short', 'every short scenario')
-  .option('--long', 'every long scenario')
-  .addOption(listOf('--except', 'of those, leave these out', Object.keys(scenarios)))
-  .option('--turns <n>', 'of the long scenarios, run only one in n, which the seed selects', positive, 1)
+  .option('--night', 'the core scenarios, and a sample of the others that the seed draws; installs nothing')
+  .option('--programs', "the scenarios that install other people's programs")
   .option('--matrix', 'every fault under every workload')
   .option('--random <minutes>', 'start random combinations for this long', positive)
-  .option('--jobs <n>', 'runs at the same time', positive, 1)
+  .option('--jobs <n>', 'runs at the same time, apart from timed ones', positive, 2)
   .addHelpText(
     'after',
-    `\nScenarios:\n${rows.map(([name, { about }]) => `  ${name.padEnd(16)}${about}`).join('\n')}`,
+    `\nScenarios:\n${rows.map(([name, { about }]) => `  ${name.padEnd(24)}${about}`).join('\n')}`,
   )
   .exitOverride(exitOnBadUsage)
   .parse();
 
 const {
   all = false,
-  short: includesShort = all,
-  long: includesLong = all,
-  except = [],
-  turns,
+  night = false,
+  programs = false,
   matrix: isMatrix = false,
   random = 0,
   jobs,
   ...changes
 } = command.opts<Flags>();
-const long = rows.filter(([, { isLong }]) => isLong);
-const hasTurn = (row: [string, Scenario]): boolean =>
-  long.includes(row) ? includesLong && (long.indexOf(row) + changes.seed) % turns === 0 : includesShort;
 const chosen = rows.filter(
-  (row) => command.args.includes(row[0]) || (hasTurn(row) && !except.includes(row[0])),
+  ([name, { when }]) => all || command.args.includes(name) || (programs && when === 'programs'),
 );
-const runs = [...chosen.map(([, { run }]) => run), ...(isMatrix ? matrix() : [])];
-const [first = {}] = runs;
+const listed = [
+  ...chosen.map(([, { run }]) => run),
+  ...(night ? nightlyRuns(changes.seed) : []),
+  ...(isMatrix ? matrix() : []),
+];
 
-if (runs.length + random === 0 && (changes.workloads ?? changes.faults ?? changes.full) === undefined) {
-  if (includesShort || includesLong) command.error('error: --except and --turns leave no scenario to run');
-  command.help({ error: true });
+if (listed.length + random === 0) {
+  if ((changes.workloads ?? changes.faults ?? changes.full) === undefined) command.help({ error: true });
+  listed.push({});
 }
+const plans = listed.flatMap((run) => runsOf({ ...run, ...changes }));
+const [plan] = plans;
 console.log(`seed ${changes.seed}`);
-if (runs.length > 1 || random > 0 || typeof first === 'string')
-  process.exitCode = await runBatch(commands(), jobs);
+if (plan === undefined || plans.length > 1 || random > 0)
+  process.exitCode = await runBatch([
+    { runs: commandsOf(plans.filter((each) => !needsIdleMachine(each))), jobs },
+    { runs: commandsOf(plans.filter(needsIdleMachine)), jobs: 1 },
+    { runs: commandsOf(randomPlans()), jobs },
+  ]);
 else {
-  const plan = { ...first, ...changes };
   if (plan.during !== undefined && plan.faults === undefined) command.error('error: --during needs --faults');
   if ((plan.without ?? plan.history) !== undefined && plan.full === undefined)
     command.error('error: --without and --history need --full');
   await runAndExit(plan);
 }
 
-function* commands(): Generator<string[]> {
-  for (const run of runs)
-    yield typeof run === 'string'
-      ? [...run.split(' '), ...flagsOf(changes, {})]
-      : ['robustness', ...flagsOf({ ...run, ...changes })];
+function* commandsOf(runs: Iterable<Partial<Plan>>): Generator<string[]> {
+  for (const run of runs) yield ['robustness', ...flagsOf(run)];
+}
+
+function* randomPlans(): Generator<Partial<Plan>> {
   const endsAt = performance.now() + random * 60_000;
   for (let { seed } = changes; performance.now() < endsAt; seed += 1)
-    yield ['robustness', ...flagsOf({ ...randomPlan(seed), ...changes, seed })];
+    yield { ...randomPlan(seed), ...changes, seed };
 }
 
 function listOf(flag: string, description: string, names: readonly string[]): Option {

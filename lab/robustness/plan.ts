@@ -18,6 +18,8 @@ export interface Plan {
   readonly servers: number;
   readonly clients: number;
   readonly transactions: number;
+  readonly files: number;
+  readonly dataMib: number;
   readonly snapshotEntries: number;
   readonly pauseMs: number;
   readonly syncMs: number;
@@ -33,6 +35,8 @@ export interface Plan {
   readonly without: readonly (typeof optionalParts)[number][];
   readonly history: number;
   readonly heap?: number | undefined;
+  readonly memory?: number | undefined;
+  readonly filled: boolean;
   readonly from?: string | undefined;
   readonly main?: string | undefined;
   readonly seed: number;
@@ -48,6 +52,8 @@ export const defaultPlan: Plan = {
   servers: 3,
   clients: 4,
   transactions: 0,
+  files: 60,
+  dataMib: 2,
   snapshotEntries: 300,
   pauseMs: 30,
   syncMs: 0,
@@ -61,6 +67,7 @@ export const defaultPlan: Plan = {
   proxies: false,
   without: [],
   history: 1_024,
+  filled: false,
   seed: 1,
 };
 

@@ -6,15 +6,14 @@ import type { Plan } from './plan.js';
 import { NotApplicable, runPlan } from './run.js';
 
 /**
- * Runs plans for a command, until one fails. Prints the faults as they happen, and the figures of each run as a line of
- * JSON, and at the end what timed faults have measured. Then ends the process,
+ * Runs a plan for the command. Prints the faults as they happen, the figures of the run as a line of JSON, and what
+ * timed faults have measured. Then ends the process,
  * since the clients of a failed run may still be waiting for their servers.
  */
-export async function runAndExit(...plans: readonly Partial<Plan>[]): Promise<never> {
+export async function runAndExit(plan: Partial<Plan>): Promise<never> {
   await runAndCleanUp(async () => {
     const measurements = new Measurements();
-    for (const plan of plans)
-      console.log(JSON.stringify({ ...(await runPlan(plan, console.log, measurements)), problems: [] }));
+    console.log(JSON.stringify({ ...(await runPlan(plan, console.log, measurements)), problems: [] }));
     const { lines, series } = measurements;
     if (lines.length > 0) console.log(`${lines.join('\n')}\n${JSON.stringify({ series, problems: [] })}`);
   }).catch((error: unknown) => {

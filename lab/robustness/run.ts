@@ -85,7 +85,8 @@ class Run {
     const playing = this.play();
     for (;;) {
       const counts = await Promise.race([playing, sleep(CHECK_EVERY_MS)]).finally(() => {
-        this.memoryMib = Math.max(this.memoryMib, checkServers(this.bed.cluster.programs, this.bed.mayExit));
+        const { cluster, mayExit, plan } = this.bed;
+        this.memoryMib = Math.max(this.memoryMib, checkServers(cluster.programs, mayExit, plan.memory));
       });
       await this.loads.each(({ runner }) => runner.check());
       if (counts !== undefined)
@@ -105,6 +106,11 @@ class Run {
   private async play(): Promise<RunFigures['workloads']> {
     const { plan } = this.bed;
     await this.start();
+    const script = plan.faults.find((name) => faultNamed(name).isScripted);
+    if (script !== undefined) {
+      await this.inject(script, this.prng);
+      return {};
+    }
     const endsAt = this.seconds + plan.seconds;
     const needsMoreTime = (): boolean =>
       this.seconds < endsAt || [...this.started.values()].some((load) => load.needsMoreTime);

@@ -81,10 +81,14 @@ export class Testbed {
     return Math.floor((this.members.length - 1) / 2);
   }
 
+  get heapMib(): number {
+    const { heap, full } = this.plan;
+    return heap ?? (full === undefined ? HEAP_MIB.usual : HEAP_MIB.full);
+  }
+
   /** The flag of Node.js that limits the heap of a server. */
   get heapFlag(): string {
-    const { heap, full } = this.plan;
-    return `--max-old-space-size=${heap ?? (full === undefined ? HEAP_MIB.usual : HEAP_MIB.full)}`;
+    return `--max-old-space-size=${this.heapMib}`;
   }
 
   others(...ids: readonly number[]): number[] {

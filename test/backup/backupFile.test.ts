@@ -7,7 +7,7 @@ import { BackupError } from '../../src/protocol/backupFormat.js';
 import { LEVEL } from '../../src/protocol/levels.js';
 import { encodePut, encodeRaiseEpoch } from '../../lab/sim/commandTexts.js';
 import { rejection } from '../server/blocks/suite.js';
-import { corruptions } from '../../lab/system/backupCorruptions.js';
+import { corruptions } from '../../lab/robustness/scripts/backupCorruptions.js';
 import { applyTo, cleanUp, newFolder, SavedServer, sealed } from './savedServer.js';
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824';

@@ -11,7 +11,7 @@ import {
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { GrpcClient } from '../../lab/etcd/rawClient.js';
-import { describeTree } from '../../lab/system/rescue.js';
+import { describeTree } from '../../lab/robustness/scripts/rescue.js';
 import { connect, MetadataClient, type NameSpace } from '../../src/client/index.js';
 import { authorText } from '../../src/protocol/authors.js';
 import { type Version, versionsOf } from '../../src/protocol/pagedReads.js';

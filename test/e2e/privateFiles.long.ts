@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { describeTree } from '../../lab/system/rescue.js';
+import { describeTree } from '../../lab/robustness/scripts/rescue.js';
 import { Connection } from '../../src/client/cluster/connection.js';
 import { ClientBlocks } from '../../src/client/api/clientBlocks.js';
 import { Client } from '../../src/client/api/connect.js';

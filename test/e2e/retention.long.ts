@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { HostFaults } from '../../lab/cluster/hostFaults.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { serverTime } from '../../lab/system/treeReverts.js';
+import { serverTime } from '../../lab/robustness/scripts/treeReverts.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { runScript } from './shell.js';
 

@@ -3,7 +3,7 @@ import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect } from 'chai';
 import { writeClusterFile } from '../../lab/cluster/cluster.js';
-import { describeTree } from '../../lab/system/rescue.js';
+import { describeTree } from '../../lab/robustness/scripts/rescue.js';
 import { HistoryServer } from './historyServer.js';
 
 describe('revert and undelete', function () {

@@ -15,7 +15,7 @@ import { expect } from 'chai';
 import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { surfstoreCommand } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { describeTree } from '../../lab/system/rescue.js';
+import { describeTree } from '../../lab/robustness/scripts/rescue.js';
 import { twoFolders } from './watchedFolders.js';
 
 describe('two watched trees', function () {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { describeTree } from '../../lab/system/rescue.js';
-import { serverTime } from '../../lab/system/treeReverts.js';
+import { describeTree } from '../../lab/robustness/scripts/rescue.js';
+import { serverTime } from '../../lab/robustness/scripts/treeReverts.js';
 import type { Burst } from '../../src/client/index.js';
 import { HistoryServer } from './historyServer.js';
 

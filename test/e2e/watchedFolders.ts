@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { describeTree } from '../../lab/system/rescue.js';
+import { describeTree } from '../../lab/robustness/scripts/rescue.js';
 import { systemCodeOf } from '../../src/sync/folder/fileSystem.js';
 
 /** A server, a folder with enough files for deletions in incremental rounds, and an empty folder. */

@@ -23,8 +23,10 @@ export interface FaultContext {
 export interface Fault {
   /** Whether it ends by itself, whatever the state of the cluster, and so can be injected during another fault. */
   readonly isTransient?: boolean;
-  /** Whether it checks the gap in the writes or the new terms; see `timed.ts`. */
+  /** Whether it checks times or terms, and so needs an idle machine; see `timed.ts`. */
   readonly isTimed?: boolean;
+  /** Whether it has clients of its own, and needs a cluster to itself; see `scripts/script.ts`. */
+  readonly isScripted?: boolean;
   /** What the matrix and the random combinations put into a plan, so that the fault applies. */
   readonly planNeeds?: Partial<Plan>;
   /** Runs before the servers start. Returns the reason if the fault does not apply to this plan or machine. */

@@ -1,3 +1,4 @@
+import { scripts } from '../scripts/index.js';
 import { add } from './add.js';
 import { clockJump } from './clockJump.js';
 import { collection } from './collection.js';
@@ -29,7 +30,7 @@ import { transfer } from './transfer.js';
 import { distantRefill, steadyWrites } from './unequalFollowers.js';
 import { upgrade } from './upgrade.js';
 
-/** A fault that is listed here joins the command line, the matrix and, unless it is timed, the random combinations. */
+/** A fault that is listed here joins the command line and, if it combines with others, the matrix and the random runs. */
 export const faults: Readonly<Record<string, Fault>> = {
   kill,
   pause,
@@ -66,4 +67,5 @@ export const faults: Readonly<Record<string, Fault>> = {
   'noise-with-refusals': noiseWithRefusals,
   idle,
   handshakes,
+  ...scripts,
 };

@@ -40,6 +40,7 @@ function noiseFault(heavy: readonly NoiseKind[]): Fault {
       say(
         `${JSON.stringify(maker.counts)}, ${maker.misses} without a target; ${probes} probes of the leader`,
       );
+      assert.ok(probes > 0, 'no noise has made a follower probe its leader');
       for (const { at, role, term, server } of bed.roles.since(beganAt)) {
         const before = maker.records.filter((record) => record.at <= at && record.at > at - BEFORE_MS);
         if (role !== 'candidate' || before.some(({ kind }) => kind === 'refusal at all')) continue;

@@ -26,6 +26,7 @@ const DELETED_KEYS_MAX = 100_000;
  * among canceled streams alternate with large deletions under many watchers.
  */
 export const etcd: Workload = {
+  installs: true,
   prepare(bed) {
     bed.flags.push('--etcd');
     return install(['golang-go', 'golang-etcd-server-dev'])[0];

@@ -3,6 +3,7 @@ import { authors } from './authors.js';
 import { blocks } from './blocks.js';
 import { etcd } from './etcd.js';
 import { files } from './files.js';
+import { folders } from './folders.js';
 import { follow } from './follow.js';
 import { locks } from './locks.js';
 import { mutexes } from './mutexes.js';
@@ -22,6 +23,7 @@ export const workloads: Readonly<Record<string, Workload>> = {
   revisions,
   locks,
   sync,
+  folders,
   undo,
   authors,
   follow,

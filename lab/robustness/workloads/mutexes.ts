@@ -22,6 +22,7 @@ type Contender = (typeof CONTENDERS)[number];
 
 /** Every kind of lock guards the same critical section, whose two fenced writes must have no other write between them. */
 export const mutexes: Workload = {
+  installs: true,
   prepare: (bed) => etcd.prepare?.(bed) ?? install(['etcd-client'])[0],
   start: async (bed, prng) => new Contenders(bed, prng, await buildGoClients()),
 };

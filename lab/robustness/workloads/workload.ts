@@ -10,6 +10,10 @@ export function slowdown({ plan }: Testbed): number {
 export type Counts = Readonly<Record<string, number>>;
 
 export interface Workload {
+  /** Whether it installs other people's programs, which keeps it out of the random combinations. */
+  readonly installs?: boolean;
+  /** Whether it cannot run beside other workloads, which keeps it out of the matrix. */
+  readonly isSolitary?: boolean;
   /** Runs before the servers start. Returns the reason if the workload cannot run on this machine. */
   prepare?(bed: Testbed): string | undefined;
   start(bed: Testbed, prng: Prng): Load | Promise<Load>;

@@ -71,7 +71,7 @@ describe('the condition full', () => {
 
   it('has a scenario that applies for every kind of data', () => {
     const plans = Object.values<Scenario>(scenarios)
-      .flatMap(({ run }) => (typeof run === 'string' ? [] : { ...defaultPlan, ...run }))
+      .map(({ run }) => ({ ...defaultPlan, ...run }))
       .filter((plan) => plan.full !== undefined && whyNotFull(plan) === undefined);
     expect([...new Set(plans.map(({ full }) => full))]).to.have.members(Object.keys(dataKinds));
     expect(whyNotFull({ ...defaultPlan, faults: ['upgrade'] })).to.contain('excludes upgrade');

@@ -5,8 +5,9 @@ import { pathToFileURL } from 'node:url';
 import { stopEverything, temporaryFile } from '../../../lab/cluster/cluster.js';
 import { Program, surfstoreCommand } from '../../../lab/cluster/program.js';
 import { checkServers } from '../../../lab/robustness/checks/servers.js';
-import { randomPlan } from '../../../lab/robustness/combinations.js';
+import { randomPlan, runsOf } from '../../../lab/robustness/combinations.js';
 import { faults } from '../../../lab/robustness/faults/index.js';
+import { nightlyRuns } from '../../../lab/robustness/night.js';
 import { scenarios, type Scenario } from '../../../lab/robustness/scenarios.js';
 import { workloads } from '../../../lab/robustness/workloads/index.js';
 
@@ -45,21 +46,35 @@ describe('the robustness harness', function () {
   afterEach(stopEverything);
 
   it('has scenarios that name only known workloads and faults', () => {
-    const plans = Object.values<Scenario>(scenarios).flatMap(({ run }) =>
-      typeof run === 'string' ? [] : [run],
-    );
+    const plans = Object.values<Scenario>(scenarios).map(({ run }) => run);
     for (const plan of plans) {
       expect(Object.keys(workloads)).to.include.members([...(plan.workloads ?? [])]);
       expect(Object.keys(faults)).to.include.members([...(plan.faults ?? []), ...(plan.during ?? [])]);
     }
   });
 
-  it('pairs every workload at random with every fault that does not choose its own', () => {
+  it('pairs every workload that installs nothing with every fault that does not choose its own', () => {
     const pairs = Array.from({ length: 500 }, (_none, seed) => randomPlan(seed)).flatMap((plan) =>
       plan.workloads?.flatMap((workload) => plan.faults?.map((fault) => `${workload} ${fault}`)),
     );
     const free = Object.values(faults).filter(({ planNeeds }) => planNeeds?.workloads === undefined);
-    expect(new Set(pairs).size).to.equal(Object.keys(workloads).length * free.length);
+    const drawn = Object.values(workloads).filter(({ installs }) => installs !== true);
+    expect(new Set(pairs).size).to.equal(drawn.length * free.length);
+  });
+
+  it('runs the core scenarios every night, gives all others their turn, and installs nothing', () => {
+    const nights = Array.from({ length: 100 }, (_none, seed) =>
+      nightlyRuns(seed).map((plan) => JSON.stringify(plan)),
+    );
+    for (const [name, { run, when }] of Object.entries<Scenario>(scenarios)) {
+      if (run.workloads?.some((workload) => workloads[workload]?.installs))
+        expect(when, name).to.equal('programs');
+      for (const plan of runsOf(run)) {
+        const { length } = nights.filter((night) => night.includes(JSON.stringify(plan)));
+        if (when === undefined) expect(length, name).to.be.above(0);
+        else expect(length, name).to.equal(when === 'nightly' ? nights.length : 0);
+      }
+    }
   });
 
   it('finds a server that loses its data at a restart, and prints the command that repeats the run', async () => {

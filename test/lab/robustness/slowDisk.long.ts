@@ -2,7 +2,6 @@ import { expect } from 'chai';
 import { Prng } from '../../../lab/kit/prng.js';
 import { Cluster, ELECTION_MS, stopEverything } from '../../../lab/cluster/cluster.js';
 import { slowSyncs, whyNoSlowSyncs } from '../../../lab/cluster/slowSyncs.js';
-import { Measurements } from '../../../lab/robustness/measurements.js';
 import { runPlan } from '../../../lab/robustness/run.js';
 import { scenarios } from '../../../lab/robustness/scenarios.js';
 import { endProgramsWithTheirTest } from '../../../lab/cluster/program.js';
@@ -42,18 +41,5 @@ describe(`servers with slow disk syncs (SURFSTORE_SEED=${SEED})`, function () {
   it('fail the harness if they are too slow for a leader within 5 s', async () => {
     const plan = { ...scenarios['slow-disk'].run, faults: ['leader-crash'], syncMs: 6_000, rounds: 1 };
     expect(await runPlan(plan).catch(String)).to.include('the leader was replaced only after');
-  });
-
-  it(`replace a leader within 5 s when each takes ${SYNC_MS} ms`, async () => {
-    const measurements = new Measurements();
-    await runPlan(
-      { ...scenarios['slow-disk'].run, syncMs: SYNC_MS, rounds: 1, seed: SEED },
-      undefined,
-      measurements,
-    );
-    const replaced = Object.values(measurements.series).map(({ times }) => times['replaced']?.maxMs);
-    expect(replaced).to.have.length(2);
-    // The new leader's vote is one of the slow syncs.
-    for (const ms of replaced) expect(ms, `seed ${SEED}`).to.be.within(SYNC_MS, ELECTION_MS);
   });
 });

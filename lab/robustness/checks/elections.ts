@@ -1,0 +1,13 @@
+import assert from 'node:assert/strict';
+import type { Testbed } from '../testbed.js';
+
+/** Notes the term. The returned function fails if any server has begun a later one. */
+export async function forbidElections({ cluster, members }: Testbed): Promise<() => Promise<void>> {
+  const readTerm = async (): Promise<number> =>
+    Math.max(...(await Promise.all(members.map((id) => cluster.term(id)))));
+  const before = await readTerm();
+  return async () => {
+    const elections = (await readTerm()) - before;
+    assert.ok(elections === 0, `there were ${elections} elections`);
+  };
+}

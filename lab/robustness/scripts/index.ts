@@ -1,0 +1,24 @@
+import type { Fault } from '../faults/fault.js';
+import { backup } from './backup.js';
+import { bounds } from './bounds.js';
+import { languages } from './languages.js';
+import { largeRanges } from './largeRanges.js';
+import { overloadCases } from './overloadCases.js';
+import { overloads } from './overloads.js';
+import { rescue } from './rescue.js';
+import { slowClients } from './slowClients.js';
+import { reverts } from './treeReverts.js';
+import { wipedMajority } from './wipedMajority.js';
+
+export const scripts: Readonly<Record<string, Fault>> = {
+  'wiped-majority': wipedMajority,
+  backup,
+  rescue,
+  reverts,
+  languages,
+  ...bounds,
+  ...largeRanges,
+  ...overloads,
+  ...overloadCases,
+  ...slowClients,
+};
