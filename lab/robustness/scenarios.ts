@@ -2,6 +2,8 @@ import { defaultOptions } from '../../src/config/options.js';
 import { shapes } from './faults/shapes.js';
 import { FAR_FOLLOWER, SLOW_FOLLOWERS } from './faults/unequalFollowers.js';
 import type { Plan } from './plan.js';
+import { etcdFloods } from './scripts/etcdFloods.js';
+import { fullHeaps } from './scripts/fullHeaps.js';
 import { largeRanges } from './scripts/largeRanges.js';
 import { slowClients } from './scripts/slowClients.js';
 
@@ -377,6 +379,16 @@ export const scenarios = {
   'slow-clients': {
     about: 'particular slow transfers delay no fast call',
     run: { faults: Object.keys(slowClients) },
+    seconds: 20,
+  },
+  'etcd-floods': {
+    about: 'under bad input and floods, the etcd API stays bounded, and serves other clients',
+    run: { faults: Object.keys(etcdFloods) },
+    seconds: 10,
+  },
+  'small-heaps': {
+    about: 'a server whose heap is too small drops versions, refuses or waits, and never aborts',
+    run: { faults: Object.keys(fullHeaps) },
     seconds: 20,
   },
 } as const satisfies Record<string, Scenario>;

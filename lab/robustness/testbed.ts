@@ -40,6 +40,8 @@ export class Testbed {
   readonly joining = new Set<number>();
   /** The processes whose exit a fault expects, and checks itself. */
   readonly mayExit = new Set<Program>();
+  /** Whether servers start with the module that injects the faults of {@link host}, which slows them down. */
+  hasHostFaults: boolean;
   private readonly cuts = new Set<readonly Link[]>();
   private lastExclusive: Promise<unknown> = Promise.resolve();
   private isRemoved = false;
@@ -48,8 +50,9 @@ export class Testbed {
     readonly plan: Plan,
     readonly cluster: Cluster,
     readonly proxies: ProxyMesh<PeerProxy> | undefined,
-    private readonly isTimed: boolean,
+    isTimed: boolean,
   ) {
+    this.hasHostFaults = !isTimed;
     this.ids = cluster.ids;
     cluster.list(cluster.ports.slice(0, plan.servers));
     this.members = cluster.ids;
@@ -86,11 +89,6 @@ export class Testbed {
     return heap ?? (full === undefined ? HEAP_MIB.usual : HEAP_MIB.full);
   }
 
-  /** The flag of Node.js that limits the heap of a server. */
-  get heapFlag(): string {
-    return `--max-old-space-size=${this.heapMib}`;
-  }
-
   others(...ids: readonly number[]): number[] {
     return this.members.filter((id) => !ids.includes(id));
   }
@@ -103,7 +101,7 @@ export class Testbed {
   }
 
   /** Starts a server that need not become ready. */
-  launch(id: number, moreFlags: readonly string[] = []): Program {
+  launch(id: number, moreFlags: readonly string[] = [], heapMib = this.heapMib): Program {
     if (this.isRemoved) throw new Error('the run has ended');
     const { cluster, host } = this;
     const joins = this.joining.has(id) ? ['--join'] : [];
@@ -111,7 +109,7 @@ export class Testbed {
     return cluster.launch(id, [...this.flags, ...this.access.provision(id), ...joins, ...moreFlags], {
       ...host.env,
       ...this.environments.get(id),
-      NODE_OPTIONS: `${this.isTimed ? '' : host.env.NODE_OPTIONS} ${this.heapFlag}`,
+      NODE_OPTIONS: `${this.hasHostFaults ? host.env.NODE_OPTIONS : ''} --max-old-space-size=${heapMib}`,
     });
   }
 

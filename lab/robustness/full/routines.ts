@@ -53,7 +53,7 @@ async function runCommand(
   args: readonly string[],
   isAccepted: Verdict = (status) => status === 0,
 ): Promise<void> {
-  const program = bed.access.command(args, 'peer', { NODE_OPTIONS: bed.heapFlag });
+  const program = bed.access.command(args, 'peer', { NODE_OPTIONS: `--max-old-space-size=${bed.heapMib}` });
   const status = await program.closed;
   const output = `${program.stdout}${program.stderr}`;
   assert.ok(isAccepted(status, output), `${args.join(' ')} ended with ${status}: ${output}`);

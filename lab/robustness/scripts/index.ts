@@ -1,6 +1,8 @@
 import type { Fault } from '../faults/fault.js';
 import { backup } from './backup.js';
 import { bounds } from './bounds.js';
+import { etcdFloods } from './etcdFloods.js';
+import { fullHeaps } from './fullHeaps.js';
 import { languages } from './languages.js';
 import { largeRanges } from './largeRanges.js';
 import { overloadCases } from './overloadCases.js';
@@ -21,4 +23,6 @@ export const scripts: Readonly<Record<string, Fault>> = {
   ...overloads,
   ...overloadCases,
   ...slowClients,
+  ...etcdFloods,
+  ...fullHeaps,
 };

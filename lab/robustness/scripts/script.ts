@@ -9,6 +9,7 @@ export function scriptedFault(fault: Fault): Fault {
     isScripted: true,
     planNeeds: { workloads: [], snapshotEntries: defaultOptions.snapshotEntries, ...fault.planNeeds },
     prepare(bed) {
+      bed.hasHostFaults = false;
       const { workloads, faults, during, full } = bed.plan;
       const isAlone = workloads.length + faults.length + during.length === 1 && full === undefined;
       return isAlone ? fault.prepare?.(bed) : 'a scripted fault excludes --workloads, --during and --full';

@@ -45,6 +45,7 @@ type Counts = Record<'complete' | 'warned' | 'displaced' | 'failed', number>;
 /** Each round is one tree, with a seed of its own. */
 export const reverts = scriptedFault({
   planNeeds: { servers: 1, inMemory: true },
+  prepare: (bed) => void (bed.hasHostFaults = true),
   async inject({ bed, say }) {
     const { seed, rounds } = bed.plan;
     const counts = { complete: 0, warned: 0, displaced: 0, failed: 0 };

@@ -1,58 +1,41 @@
+// Bad input and floods at the etcd API of one server, which must keep serving another client.
+import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { constants } from 'node:http2';
 import { connect } from 'node:net';
-import { expect } from 'chai';
 import fc from 'fast-check';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
-import { until, within } from '../../lab/cluster/waiting.js';
-import { GRPC } from '../../src/wire/grpc/status.js';
-import { ignore } from '../../src/wire/net/connections.js';
-import { framed, frameOf, outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
+import { atEnd, type Cluster, LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
+import { until, within } from '../../cluster/waiting.js';
+import { GRPC } from '../../../src/wire/grpc/status.js';
+import { ignore } from '../../../src/wire/net/connections.js';
+import { framed, frameOf, outcomeOf, RawGrpc } from '../../cluster/rawGrpc.js';
+import { assertWithin } from '../checks/within.js';
+import type { Fault } from '../faults/fault.js';
+import { scriptedFault } from './script.js';
 
 const MIB = 1024 * 1024;
 
-describe('the etcd API under bad input, with a heap of 512 MiB', function () {
-  this.timeout(4 * LONG_TIMEOUT_MS);
-  const key = btoa('key');
-  const large = { key, value: Buffer.alloc(MIB, 'v') };
-  let cluster: Cluster;
-  let other: RawGrpc;
-  const times = <T>(length: number, make: (at: number) => T): T[] =>
-    Array.from({ length }, (_, at) => make(at));
-  const stalled = (): RawGrpc => new RawGrpc(cluster.port(0), { settings: { initialWindowSize: 256 } });
-  const succeed = async (method: string, request: object): Promise<void> => {
-    const { code, message } = await within(other.call(method, request), 5_000, `${method} of another client`);
-    expect(code, message).to.equal(GRPC.ok);
-  };
-  const metric = async (name: string): Promise<number> => {
-    const lines = (await (await fetch(`http://127.0.0.1:${cluster.port(0)}/metrics`)).text()).split('\n');
-    return Number(lines.findLast((line) => line.includes(`${name} `))?.split(' ')[1]);
-  };
-  const expectBounded = async (): Promise<void> => {
-    expect(await metric('process_resident_memory_bytes')).to.be.below(1024 * MIB);
-  };
+const key = btoa('key');
+const large = { key, value: Buffer.alloc(MIB, 'v') };
 
-  beforeEach(async () => {
-    cluster = await Cluster.start(1, {
-      flags: ['--etcd'],
-      env: { NODE_OPTIONS: '--max-old-space-size=512' },
-    });
-    await cluster.leader(LONG_TIMEOUT_MS);
-    other = new RawGrpc(cluster.port(0));
-    await succeed('KV/Put', { key });
-  });
-  afterEach(async () => {
-    try {
-      expect(cluster.stderr).not.to.match(/internal error|Warning|fatal/i);
-      await succeed('KV/Put', large);
-      await succeed('KV/Range', { key });
-      await expectBounded();
-    } finally {
-      await stopEverything();
-    }
-  });
+const times = <T>(length: number, make: (at: number) => T): T[] =>
+  Array.from({ length }, (_, at) => make(at));
 
-  it('answers every mutated or truncated message with a status', async () => {
+interface Target {
+  readonly cluster: Cluster;
+  /** The client that behaves. */
+  readonly other: RawGrpc;
+  /** A new connection that takes almost nothing of its responses. */
+  readonly stalled: () => RawGrpc;
+  /** A call of the other client, which must succeed within 5 s. */
+  readonly succeed: (method: string, request: object) => Promise<void>;
+  /** The value of the last metric whose name and labels end in this text. */
+  readonly metric: (name: string) => Promise<number>;
+}
+
+export const etcdFloods = {
+  /** Every mutated or truncated message is answered with a status. */
+  'mutated-messages': flood(async ({ other }) => {
     const range = { key, range_end: btoa('z'), limit: 5, revision: 300, sort_order: 1, sort_target: 2 };
     const put = { key, value: key, prev_kv: true };
     const samples = Object.entries({
@@ -83,11 +66,12 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
         bytes[at % bytes.length] = byte;
         return other.call(method, framed(bytes.subarray(0, length)), { 'grpc-timeout': '500m' });
       });
-      for (const { code } of await Promise.all(outcomes)) expect(code, method).to.be.within(0, 16);
+      for (const { code } of await Promise.all(outcomes)) assertWithin(code, 0, 16);
     }
-  });
+  }),
 
-  it('closes the busiest connection in a flood of streams', async () => {
+  /** A flood of streams closes the busiest connection. */
+  'stream-flood': flood(async ({ cluster, stalled, succeed, metric }) => {
     const clients = times(6, stalled);
     for (const client of clients)
       for (let batch = 0; batch < 7 && !client.session.destroyed; batch += 1)
@@ -95,12 +79,13 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
           succeed('KV/Put', { key }),
           ...times(500, () => client.watch({ key: btoa('quiet') })),
         ]);
-    expect(clients.filter(({ session }) => session.destroyed)).to.have.length(1);
-    expect(await metric('evicted_total{kind="busiest"}')).to.equal(3_500);
+    assert.equal(clients.filter(({ session }) => session.destroyed).length, 1);
+    assert.equal(await metric('evicted_total{kind="busiest"}'), 3_500);
     await until('the warning', () => cluster.stderr.includes('the busiest gRPC connection was closed'));
-  });
+  }),
 
-  it('keeps a connection that cancels 20,000 calls, and serves others meanwhile', async () => {
+  /** A connection that cancels 20,000 calls stays open. */
+  'canceled-calls': flood(async ({ stalled, succeed }) => {
     const client = stalled();
     for (let batch = 0; batch < 100; batch += 1) {
       const streams = times(200, () => client.open('KV/Range'));
@@ -108,10 +93,11 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
     }
     const last = client.open('KV/Put').end(frameOf('KV/Put', { key }));
-    expect(await outcomeOf(last)).to.include({ code: GRPC.ok });
-  });
+    assert.equal((await outcomeOf(last)).code, GRPC.ok);
+  }),
 
-  it('limits the watchers that one stream creates', async () => {
+  /** One stream can create only so many watchers. */
+  'watcher-flood': flood(async ({ cluster, succeed }) => {
     const stream = new RawGrpc(cluster.port(0)).open('Watch/Watch');
     let isRefused = false;
     stream.on('data', (chunk: Buffer) => (isRefused ||= chunk.includes('watchers')));
@@ -121,9 +107,10 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       ),
     );
     await until('a refusal', () => succeed('KV/Put', { key }).then(() => isRefused), 2 * LONG_TIMEOUT_MS);
-  });
+  }),
 
-  it('evicts the oldest of many requests that are never completed', async () => {
+  /** The oldest of many requests that are never completed is evicted. */
+  'unfinished-requests': flood(async ({ stalled }) => {
     const client = stalled();
     const most = frameOf('KV/Put', large).subarray(0, -1);
     const oldest = client.open('KV/Put');
@@ -131,21 +118,23 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
     oldest.write(most);
     for (let count = 0; count < 600; count += 1)
       await new Promise((resolve) => client.open('KV/Put').write(most, resolve));
-    expect(await outcome).to.include({ code: GRPC.resourceExhausted });
-  });
+    assert.equal((await outcome).code, GRPC.resourceExhausted);
+  }),
 
-  it('limits the memory of large requests that wait', async () => {
+  /** Large requests that wait have a limit. */
+  'waiting-requests': flood(async ({ other, stalled, succeed }) => {
     await succeed('Lock/Lock', { name: key });
     const client = stalled();
     // The value of a put is an unknown field of a lock request.
     const padded = frameOf('KV/Put', large);
     const outcome = await Promise.race(times(150, () => client.call('Lock/Lock', padded)));
-    expect(outcome).to.include({ message: 'etcdserver: too many requests' });
+    assert.equal(outcome.message, 'etcdserver: too many requests');
     client.session.destroy();
     await until('room for a request', async () => (await other.call('KV/Put', large)).code === GRPC.ok);
-  });
+  }),
 
-  it('delivers a large event to 1,000 watchers that read', async () => {
+  /** A large event reaches 1,000 watchers that read. */
+  'large-event': flood(async ({ cluster, succeed }) => {
     const client = new RawGrpc(cluster.port(0));
     const streams = await Promise.all(times(1000, () => client.watch({ key })));
     let received = 0;
@@ -156,10 +145,11 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       () => received > 1000 * MIB || streams.some(({ closed }) => closed),
       LONG_TIMEOUT_MS,
     );
-    expect(streams.filter(({ closed }) => closed).length).to.equal(0);
-  });
+    assert.equal(streams.filter(({ closed }) => closed).length, 0);
+  }),
 
-  it('limits unread responses, and releases their memory when they are read or abandoned', async () => {
+  /** Unread responses have a limit, and release their memory when they are abandoned. */
+  'unread-responses': flood(async ({ other, stalled, succeed }) => {
     await succeed('KV/Put', large);
     const client = stalled();
     const streams = times(1000, () => client.open('KV/Range').end(frameOf('KV/Range', { key })));
@@ -168,9 +158,8 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       stream.on('response', (head) => (responses += Number(!('grpc-status' in head))));
     // The others wait, and so the first streams are reset in the end.
     await until('a reset', () => streams.some(({ closed }) => closed), LONG_TIMEOUT_MS);
-    expect(responses).to.be.within(1, 256);
+    assertWithin(responses, 1, 256);
     await succeed('KV/Range', { key, keys_only: true });
-    await expectBounded();
     client.session.destroy();
     await until(
       'room for a response',
@@ -178,9 +167,10 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       LONG_TIMEOUT_MS,
     );
     for (let count = 0; count < 300; count += 1) await succeed('KV/Range', { key });
-  });
+  }),
 
-  it('serves a watcher that reads beside 1,000 that stall at different events', async () => {
+  /** A watcher that reads is served beside 1,000 that stall at different events. */
+  'staggered-stalls': flood(async ({ other, stalled, succeed, metric }) => {
     let received = 0;
     (await other.watch({ key })).on('data', ({ length }: Buffer) => (received += length));
     const client = stalled();
@@ -190,17 +180,19 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       // A watcher that falls behind by the whole history is canceled.
       await until('the event', () => received > (round + 1) * MIB);
     }
-    expect(await metric('method="Watch/Watch",outcome="abandoned"}')).to.be.within(500, 999);
-  });
+    assertWithin(await metric('method="Watch/Watch",outcome="abandoned"}'), 500, 999);
+  }),
 
-  it('is bounded when 1,000 watchers ask for a long history and never read', async () => {
+  /** 1,000 watchers ask for a long history, and never read. */
+  'unread-history': flood(async ({ stalled, succeed }) => {
     for (let count = 0; count < 20; count += 1) await succeed('KV/Put', large);
     const client = stalled();
     await Promise.all(times(1000, () => client.watch({ key, start_revision: 1, prev_kv: true })));
     for (let count = 0; count < 300; count += 1) await succeed('KV/Put', { key });
-  });
+  }),
 
-  it('is bounded when watchers of the gateway never read', async () => {
+  /** Watchers of the gateway never read. */
+  'unread-gateway': flood(async ({ cluster, succeed }) => {
     const body = JSON.stringify({ create_request: { key } });
     for (let count = 0; count < 100; count += 1) {
       const socket = connect(cluster.port(0), '127.0.0.1').on('error', ignore);
@@ -211,5 +203,33 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
       await once(socket, 'readable');
     }
     for (let count = 0; count < 100; count += 1) await succeed('KV/Put', large);
+  }),
+};
+
+function flood(play: (target: Target) => Promise<void>): Fault {
+  return scriptedFault({
+    isTimed: true,
+    planNeeds: { servers: 1, inMemory: true, flags: ['--etcd'] },
+    async inject({ bed: { cluster } }) {
+      const other = new RawGrpc(cluster.port(0));
+      const stalled = (): RawGrpc => new RawGrpc(cluster.port(0), { settings: { initialWindowSize: 256 } });
+      const succeed = async (method: string, request: object): Promise<void> => {
+        const { code, message } = await within(
+          other.call(method, request),
+          5_000,
+          `${method} of another client`,
+        );
+        assert.equal(code, GRPC.ok, message);
+      };
+      const metric = async (name: string): Promise<number> => {
+        const lines = (await (await fetch(`http://127.0.0.1:${cluster.port(0)}/metrics`)).text()).split('\n');
+        return Number(lines.findLast((line) => line.includes(`${name} `))?.split(' ')[1]);
+      };
+      await succeed('KV/Put', { key });
+      await play({ cluster, other, stalled, succeed, metric });
+      assert.doesNotMatch(cluster.stderr, /internal error|Warning|fatal/i);
+      await succeed('KV/Put', large);
+      await succeed('KV/Range', { key });
+    },
   });
-});
+}
