@@ -26,6 +26,7 @@ const DEBIAN = {
   'python3-oslotest': '/usr/bin/python3 -c "import oslotest"',
   'python3-tooz': '/usr/bin/python3 -c "import tooz"',
   strace: 'command -v strace',
+  ruby: 'command -v ruby',
   'ruby-xmlrpc': 'ruby -rxmlrpc/client -e1',
   'librpc-xml-perl': 'perl -MRPC::XML::Client -e1',
   'liblwp-protocol-https-perl': 'perl -MLWP::Protocol::https -e1',

@@ -1,15 +1,18 @@
+import { join } from 'node:path';
 import { Program } from '../cluster/program.js';
 import { SKIPPED } from '../etcd/installation.js';
 import { commandOf } from './plan.js';
 
-/** Lists of arguments of `npm run check`, and how many of them run at the same time. */
-export interface Stage {
+const MAIN = join(import.meta.dirname, 'main.ts');
+
+/** Lists of flags of the harness, and how many of them run at the same time. */
+interface Stage {
   readonly runs: IterableIterator<readonly string[]>;
   readonly jobs: number;
 }
 
 /**
- * Runs each list of arguments of `npm run check` in a process of its own, so that a failure cannot affect the next run.
+ * Runs each list of flags in a process of its own, so that a failure cannot affect the next run.
  * Prints the last line of each run, and all output of a run that fails.
  *
  * @returns the exit code
@@ -30,7 +33,7 @@ export async function runBatch(stages: readonly Stage[]): Promise<number> {
     for (const args of runs) {
       if (wasInterrupted()) return;
       const startedAt = performance.now();
-      const program = new Program(['bash', 'scripts/check.sh', ...args]);
+      const program = new Program([process.execPath, ...process.execArgv, MAIN, ...args]);
       running.add(program);
       const status = await program.closed;
       running.delete(program);

@@ -159,7 +159,7 @@ else {
 }
 
 function* commandsOf(runs: Iterable<Partial<Plan>>): Generator<string[]> {
-  for (const run of runs) yield ['robustness', ...flagsOf(run)];
+  for (const run of runs) yield flagsOf(run);
 }
 
 function* randomPlans(): Generator<Partial<Plan>> {

@@ -81,7 +81,7 @@ export function flagsOf(plan: Partial<Plan>, defaults: Partial<Plan> = defaultPl
   });
 }
 
-/** The shell command for these arguments of `npm run check`. */
+/** The shell command for these flags of the harness. */
 export function commandOf(args: readonly string[]): string {
-  return `npm run check -- ${args.map(shellWord).join(' ')}`;
+  return `npm run check -- robustness ${args.map(shellWord).join(' ')}`;
 }

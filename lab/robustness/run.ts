@@ -50,7 +50,7 @@ export async function runPlan(
     if (cause instanceof NotApplicable) throw cause;
     const logs = join(mkdtempSync(join(tmpdir(), 'surfstore-robustness-')), 'servers.log');
     writeFileSync(logs, bed.cluster.stderr);
-    const command = commandOf(['robustness', ...flagsOf(plan)]);
+    const command = commandOf(flagsOf(plan));
     throw new Error(`${messageOf(cause).trim()}\nthe servers' logs: ${logs}\nto repeat: ${command}`, {
       cause,
     });

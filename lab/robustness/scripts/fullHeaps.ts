@@ -149,7 +149,7 @@ async function queueLargeRequests(store: SmallStore): Promise<void> {
     () => grpc.call('KV/Put', { key: Buffer.from('k'), value: Buffer.alloc(MIB, 0xff) }),
     async () => (await fetch(store.url(0, '/RPC2'), { method: 'POST', body: update })).text(),
   ])
-    await Promise.all(Array.from({ length: 30 }, write));
+    await Promise.all(Array.from({ length: 30 }, (): Promise<unknown> => write()));
   const steps = [{ key: 'objects', value: Array(1_500_000).fill({}) }];
   assert.ok((await post('/transactions', { steps })).includes('no room for a request of this size'));
   await store.untilAccepted(0, 'k', value.repeat(7));

@@ -25,7 +25,7 @@ function source(name: string): string {
 
 const clients: readonly Language[] = [
   { name: 'Python', packages: [], build: () => ['python3', source('client.py')] },
-  { name: 'Ruby', packages: ['ruby-xmlrpc'], build: () => ['ruby', source('client.rb')] },
+  { name: 'Ruby', packages: ['ruby', 'ruby-xmlrpc'], build: () => ['ruby', source('client.rb')] },
   {
     name: 'Perl',
     packages: ['librpc-xml-perl', 'liblwp-protocol-https-perl'],
