@@ -295,7 +295,7 @@ describe('a directory in a cluster without a configuration', () => {
         expect(only(messages, 'refusal').reason).to.equal('cluster');
         expect(server.core.status).to.include({ term: 1, leader: null });
         expect(mismatches).to.deep.equal([{ peer: 1, reason: 'cluster' }]);
-        expect(server.receive(from(messages[type], { cluster: 'Y' })).mismatches, 'said once').to.deep.equal(
+        expect(server.receive(from(requests[type], { cluster: 'Y' })).mismatches, 'said once').to.deep.equal(
           [],
         );
       });

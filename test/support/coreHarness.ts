@@ -307,6 +307,7 @@ function joined(first: Outcome, second: Outcome): Outcome {
     leadershipTransferResult: second.leadershipTransferResult ?? first.leadershipTransferResult,
     mismatches: [...first.mismatches, ...second.mismatches],
     identity: second.identity ?? first.identity,
+    configuration: second.configuration ?? first.configuration,
     trace: [...first.trace, ...second.trace],
   };
 }
