@@ -5,6 +5,7 @@ import type { Plan } from './plan.js';
 import { etcdFloods } from './scripts/etcdFloods.js';
 import { fullHeaps } from './scripts/fullHeaps.js';
 import { largeRanges } from './scripts/largeRanges.js';
+import { revisionLoads } from './scripts/revisionLoads.js';
 import { slowClients } from './scripts/slowClients.js';
 
 export interface Scenario {
@@ -389,6 +390,16 @@ export const scenarios = {
   'small-heaps': {
     about: 'a server whose heap is too small drops versions, refuses or waits, and never aborts',
     run: { faults: Object.keys(fullHeaps) },
+    seconds: 20,
+  },
+  'two-states': {
+    about: 'a follower catches up in a heap that cannot hold its state twice',
+    run: { faults: ['two-states'] },
+    seconds: 60,
+  },
+  'revision-loads': {
+    about: '1,000 waiting readers get a large value, and a lock expires after a flood of expiring keys',
+    run: { faults: Object.keys(revisionLoads) },
     seconds: 20,
   },
 } as const satisfies Record<string, Scenario>;

@@ -19,8 +19,8 @@ export const idle = timedFault({
       const leader = await cluster.heal(LONG_TIMEOUT_MS);
       await pause();
       const rates = await checkRates(context, 'with a leader');
-      const hearing = rates.filter((rate) => rate >= 1).length;
-      assert.equal(hearing, members.length - 1, `the proxies have counted heartbeats to ${hearing} servers`);
+      const areCounted = members.every((id, at) => id === leader || (rates[at] ?? 0) >= 1);
+      assert.ok(areCounted, 'the proxies have not counted the heartbeats');
       await cluster.crash(leader, ...cluster.others(leader).slice(0, minority));
       await checkRates(context, 'without a majority');
       await cluster.heal(LONG_TIMEOUT_MS);

@@ -8,8 +8,10 @@ import { largeRanges } from './largeRanges.js';
 import { overloadCases } from './overloadCases.js';
 import { overloads } from './overloads.js';
 import { rescue } from './rescue.js';
+import { revisionLoads } from './revisionLoads.js';
 import { slowClients } from './slowClients.js';
 import { reverts } from './treeReverts.js';
+import { twoStates } from './twoStates.js';
 import { wipedMajority } from './wipedMajority.js';
 
 export const scripts: Readonly<Record<string, Fault>> = {
@@ -25,4 +27,6 @@ export const scripts: Readonly<Record<string, Fault>> = {
   ...slowClients,
   ...etcdFloods,
   ...fullHeaps,
+  'two-states': twoStates,
+  ...revisionLoads,
 };
