@@ -68,7 +68,7 @@ export const access: readonly Mutation[] = [
     id: 'ac06',
     title: 'lines over TCP are open to those who may only read',
     source: 'ours',
-    killer: { file: 'test/server/listener/access/authorization.test.ts', grep: 'lines over TCP before' },
+    killer: { file: 'test/server/listener/access/everyWayIn.test.ts', grep: 'no token, with the line' },
     edits: [
       {
         file: 'src/server/listener/protocolSwitch.ts',

@@ -11,6 +11,7 @@ import {
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { Prng } from '../../../lab/kit/prng.js';
+import { segmentNameOf } from '../../../src/server/storage/fileNames.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/driver/storage.js';
@@ -118,11 +119,14 @@ describe('a corrupt data directory', function () {
     }
   });
 
-  it('does not replay the stale bytes of an earlier segment that fill the prepared one', async () => {
-    const directory = copy();
-    const [earlier = 'none', prepared = 'none'] = segmentsOf(directory).slice(-2);
-    copyFileSync(join(directory, earlier), join(directory, prepared));
-    expect(await outcomeOf(directory)).to.deep.equal(whole.state);
+  it('does not replay the stale bytes of a segment that turn up under the next number', async () => {
+    const directory = newDirectory();
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity));
+    await writer.persist({ hardState: { term: 1, votedFor: 1 }, appended: entriesOf([1, 1]) });
+    const written = await load(writer.storage);
+    await close(writer.storage);
+    copyFileSync(join(directory, segmentNameOf(1)), join(directory, segmentNameOf(2)));
+    expect(await outcomeOf(directory)).to.deep.equal(written);
   });
 });
 
