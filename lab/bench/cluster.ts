@@ -12,15 +12,14 @@ import { memoryMib } from '../cluster/usage.js';
 import { until } from '../cluster/waiting.js';
 import { startRelay } from './conditions.js';
 import type { LoopDelay } from './loopDelay.js';
-import type { Roles, System } from './results.js';
-import { rolesOf } from './rounds.js';
+import { type Roles, rolesOf, type System } from './system.js';
 
 /** A start with a million files takes a while on a busy machine. */
 const START_MS = 600_000;
 const DELAY_PROBE = ['--import', 'tsx', '--import', join(import.meta.dirname, 'loopDelay.ts')];
 
-interface BenchOptions
-  extends Pick<ClusterOptions, 'durable' | 'flags' | 'main' | 'nodeFlags'>, UnequalServers {
+export interface BenchOptions
+  extends Pick<ClusterOptions, 'durable' | 'flags' | 'main' | 'nodeFlags' | 'env'>, UnequalServers {
   /** Turns on TLS and tokens. The token of the clients has this permission. */
   readonly permission?: string | undefined;
   /** The round trip between the servers. @default they connect directly */
@@ -63,7 +62,7 @@ export class BenchCluster extends Cluster implements System {
     const started = {
       ...options,
       nodeFlags: [...(measuresDelays ? DELAY_PROBE : []), ...nodeFlags],
-      env: { NODE_OPTIONS: process.env['NODE_OPTIONS'] ?? '' },
+      env: { NODE_OPTIONS: process.env['NODE_OPTIONS'] ?? '', ...options.env },
       startMs: START_MS,
     };
     const cluster = new BenchCluster(ports, ['--log-level', 'warn', ...flags], started, relays?.route);

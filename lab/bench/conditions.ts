@@ -3,7 +3,7 @@ import { atEnd } from '../cluster/cluster.js';
 import type { UnequalServers } from '../cluster/unequalServers.js';
 import { TcpProxy } from '../kit/processes/tcpProxy.js';
 
-export interface Conditions extends UnequalServers {
+interface Conditions extends UnequalServers {
   /** Whether all connections use TLS, and the clients log in. */
   readonly secure?: boolean;
   /** Whether the clients call all servers, instead of only the leader. */

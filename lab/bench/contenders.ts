@@ -1,106 +1,120 @@
-// Measures cases on this build, on etcd and on another build, in turn. Each has three durable servers.
+// Starts and stops what is compared: this build, another build, and etcd.
 import { killPrograms } from '../cluster/program.js';
-import { BenchCluster, type BenchTls } from './cluster.js';
+import { BenchCluster, type BenchOptions, type BenchTls } from './cluster.js';
+import type { Settings } from './flags.js';
 import { startEtcdCluster } from './peers/etcd.js';
-import type { Cell, Rate, Round } from './ratios.js';
-import type { System } from './results.js';
+import { interleave, type Measured, printProgress } from './rounds.js';
+import type { System } from './system.js';
 
-export interface ContenderOptions {
-  readonly rounds?: number;
-  /** Without TLS and logins. */
-  readonly plain?: boolean;
-  readonly roundTripMs?: number | undefined;
+export interface Build {
+  readonly role: 'ours' | 'otherBuild';
   /** The `main.js` of the other build. */
-  readonly against?: string;
-  readonly cpuProfile?: string;
+  readonly main?: string;
 }
 
 export type Contender = { readonly tls: BenchTls | undefined } & (
-  | { readonly role: 'ours' | 'otherBuild'; readonly system: BenchCluster }
+  | { readonly role: Build['role']; readonly system: BenchCluster }
   | { readonly role: 'counterpart'; readonly system: System }
 );
 
-interface Case {
-  readonly name: string;
-  /** A cold case gets new clusters in each round. */
-  readonly isCold: boolean;
-}
+type ClusterSettings = Settings<never, 'servers' | 'roundTripMs' | 'disksMs' | 'linksMs' | 'cpuProfile'>;
+export type ComparisonSettings = Settings<'rounds', 'secure' | 'against' | 'roundTripMs' | 'cpuProfile'>;
 
-interface Plan<Each, Figures> extends ContenderOptions {
-  readonly rounds: number;
-  readonly warmUp: (contender: Contender) => Promise<void>;
-  /** Resolves with undefined if the contender has no such call. */
-  readonly measure: (contender: Contender, each: Each) => Promise<Figures | undefined>;
-}
+const SERVERS = 3;
 
-export async function measureCells<Each extends Case, Figures extends Rate>(
-  cases: readonly Each[],
-  plan: Plan<Each, Figures>,
-): Promise<Cell<Figures>[]> {
-  const cells = cases.map((each) => ({ each, name: each.name, rounds: [] as Round<Figures>[] }));
-  const measureRound = async (
-    cell: (typeof cells)[number],
-    contenders: readonly Contender[],
-  ): Promise<void> => {
-    const round: Partial<Record<Contender['role'], Figures | undefined>> = {};
-    for (const contender of contenders) round[contender.role] = await plan.measure(contender, cell.each);
-    if (round.ours !== undefined) cell.rounds.push({ ...round, ours: round.ours });
-  };
-  for (const cell of cells.filter(({ each }) => each.isCold)) {
-    for (let round = 1; round <= plan.rounds; round += 1) {
-      const contenders = await startContenders(plan);
-      await measureRound(cell, contenders);
-      await stop(contenders, plan);
-    }
-  }
-  const warmCells = cells.filter(({ each }) => !each.isCold);
-  if (warmCells.length === 0) return cells;
-  const contenders = await startContenders(plan);
-  for (const contender of contenders) await plan.warmUp(contender);
-  for (let round = 1; round <= plan.rounds; round += 1) {
-    for (const cell of warmCells) await measureRound(cell, contenders);
-    console.error(`round ${round} of ${plan.rounds}`);
-  }
-  await stop(contenders, plan);
-  return cells;
-}
-
-/** Resolves when each has a leader, so that no cluster starts while another is measured. */
-async function startContenders(options: ContenderOptions): Promise<Contender[]> {
-  const { plain = false, roundTripMs, against, cpuProfile } = options;
-  const start = async (
-    role: 'ours' | 'otherBuild',
-    nodeFlags: string[],
-    main?: string,
-  ): Promise<Contender> => {
-    const permission = plain ? undefined : 'write';
-    const flags = ['--etcd'];
-    const system = await BenchCluster.open(3, {
-      durable: true,
-      flags,
-      permission,
-      nodeFlags,
-      roundTripMs,
-      main,
-    });
-    await system.roles();
-    return { role, system, tls: system.tls };
-  };
-  const ours = await start(
-    'ours',
-    cpuProfile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProfile}`],
-  );
-  const { tls } = ours;
+export function buildsOf({ against }: Settings<never, 'against'>): Build[] {
   return [
-    ours,
-    ...(against === undefined ? [] : [await start('otherBuild', [], against)]),
-    { role: 'counterpart', system: await startEtcdCluster(3, { tls, roundTripMs }), tls },
+    { role: 'ours' },
+    ...(against === undefined ? [] : [{ role: 'otherBuild', main: against } as const]),
   ];
 }
 
-async function stop(contenders: readonly Contender[], { cpuProfile }: ContenderOptions): Promise<void> {
-  // A server writes its profile only if it is stopped gracefully.
-  for (const { role, system } of contenders)
-    if (role === 'ours' && cpuProfile !== undefined) await system.stopAll();
+/** Resolves when the cluster has a leader, so that none starts while another is measured. */
+export async function startBuild(
+  { role, main }: Build,
+  { servers = SERVERS, roundTripMs, disksMs, linksMs, cpuProfile }: ClusterSettings,
+  options: BenchOptions,
+): Promise<BenchCluster> {
+  const nodeFlags =
+    role === 'ours' && cpuProfile !== undefined ? ['--cpu-prof', `--cpu-prof-dir=${cpuProfile}`] : [];
+  const cluster = await BenchCluster.open(servers, {
+    ...options,
+    main,
+    nodeFlags,
+    roundTripMs,
+    disksMs,
+    linksMs,
+  });
+  await cluster.roles();
+  return cluster;
+}
+
+/** Ends all programs. A server writes its profile only if it is stopped gracefully. */
+export async function stopContenders(
+  systems: readonly System[],
+  { cpuProfile }: ClusterSettings,
+): Promise<void> {
+  if (cpuProfile !== undefined)
+    for (const system of systems) if (system instanceof BenchCluster) await system.stopAll();
   await killPrograms();
+}
+
+interface Comparison<Row, Figures> {
+  readonly warmUp: (contender: Contender) => Promise<void>;
+  /** Resolves with undefined if the contender has no such call. */
+  readonly measure: (contender: Contender, row: Row) => Promise<Figures | undefined>;
+}
+
+/** Measures the rows on three durable servers of each build and of etcd. A cold row gets new clusters in each round. */
+export async function measureBesideEtcd<Row extends { readonly isCold: boolean }, Figures>(
+  rows: readonly Row[],
+  settings: ComparisonSettings,
+  { warmUp, measure }: Comparison<Row, Figures>,
+): Promise<Measured<Row, Figures>[]> {
+  const { rounds } = settings;
+  const measured: Measured<Row, Figures>[] = [];
+  for (const row of rows.filter(({ isCold }) => isCold)) {
+    const singles: Measured<Row, Figures>[] = [];
+    for (let round = 1; round <= rounds; round += 1)
+      singles.push(
+        ...(await withContenders(settings, (contenders) =>
+          interleave([row], { rounds: 1, contenders, measure }),
+        )),
+      );
+    measured.push({ ...row, rounds: singles.flatMap((single) => single.rounds) });
+  }
+  const warmRows = rows.filter(({ isCold }) => !isCold);
+  if (warmRows.length === 0) return measured;
+  return withContenders(settings, async (contenders) => {
+    for (const contender of contenders) await warmUp(contender);
+    return [
+      ...measured,
+      ...(await interleave(warmRows, { rounds, contenders, measure, afterRound: printProgress })),
+    ];
+  });
+}
+
+async function withContenders<Result>(
+  settings: ComparisonSettings,
+  use: (contenders: readonly Contender[]) => Promise<Result>,
+): Promise<Result> {
+  const { secure = false, roundTripMs } = settings;
+  const options = { durable: true, flags: ['--etcd'], permission: secure ? 'write' : undefined };
+  const contenders: Contender[] = [];
+  for (const build of buildsOf(settings)) {
+    const system = await startBuild(build, settings, options);
+    contenders.push({ role: build.role, system, tls: system.tls });
+  }
+  const tls = contenders[0]?.tls;
+  contenders.push({
+    role: 'counterpart',
+    system: await startEtcdCluster(SERVERS, { tls, roundTripMs }),
+    tls,
+  });
+  const result = await use(contenders);
+  await stopContenders(
+    contenders.map(({ system }) => system),
+    settings,
+  );
+  return result;
 }

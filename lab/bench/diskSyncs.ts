@@ -1,5 +1,5 @@
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs';
-import { median } from './results.js';
+import { median } from './rounds.js';
 import { temporaryFile } from '../cluster/cluster.js';
 
 const SYNCS = 200;

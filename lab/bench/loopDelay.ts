@@ -8,15 +8,7 @@ import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks';
 /** In milliseconds; `gcMaxMs` is the longest pause for garbage collection, which is part of the delays. */
 export interface LoopDelay {
   readonly maxMs: number;
-  readonly p99Ms: number;
   readonly gcMaxMs: number;
-  /** CPU time used. */
-  readonly cpuMs: number;
-  /**
-   * The most CPU time, over all threads, between two timers of 5 ms. Unlike a delay it hardly depends on what else the
-   * machine does.
-   */
-  readonly turnCpuMaxMs: number;
 }
 
 const RESOLUTION_MS = 5;
@@ -34,26 +26,13 @@ if (file !== undefined) {
   new PerformanceObserver((list) => {
     for (const { duration } of list.getEntries()) gcMaxMs = Math.max(gcMaxMs, duration);
   }).observe({ entryTypes: ['gc'] });
-  let turnCpuMaxMs = 0;
-  let turnBegan = process.cpuUsage();
-  setInterval(() => {
-    const { user, system } = process.cpuUsage(turnBegan);
-    turnCpuMaxMs = Math.max(turnCpuMaxMs, (user + system) / 1000);
-    turnBegan = process.cpuUsage();
-  }, RESOLUTION_MS).unref();
-  let usedBefore = process.cpuUsage();
   process.on('SIGUSR2', () => {
-    const { user, system } = process.cpuUsage(usedBefore);
     const seen: LoopDelay = {
       maxMs: Math.max(0, delays.max / 1e6 - RESOLUTION_MS),
-      p99Ms: Math.max(0, delays.percentile(99) / 1e6 - RESOLUTION_MS),
       gcMaxMs,
-      cpuMs: (user + system) / 1000,
-      turnCpuMaxMs,
     };
     delays.reset();
-    gcMaxMs = turnCpuMaxMs = 0;
-    usedBefore = process.cpuUsage();
+    gcMaxMs = 0;
     writeFileSync(`${file}.new`, JSON.stringify(seen));
     renameSync(`${file}.new`, file);
   });

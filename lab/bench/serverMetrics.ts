@@ -1,7 +1,7 @@
 import { credentialsOf } from '../../src/client/cluster/credentials.js';
 import { HttpClient, HttpError } from '../../src/wire/http/client.js';
 import { questionTo, requestWithIdleTimeout } from '../../src/wire/http/idleTimeoutRequest.js';
-import type { Endpoint } from './connection.js';
+import type { Endpoint } from './load/connection.js';
 
 /**
  * The part of a server's /metrics that is about its runtime: garbage collection since its start, delays since the last
@@ -13,7 +13,7 @@ interface RuntimeMetrics {
   readonly loopDelayMaxMs: number;
 }
 
-/** How long a server was held up during a measurement; NaN for one that serves no such metrics. */
+/** How long a server was held up during a measurement. */
 export interface RuntimeDelays {
   /** Milliseconds of garbage collection in each second. */
   readonly gcMsPerSecond: number;

@@ -1,6 +1,6 @@
 // Differential testing: etcd 3.4 is the specification, except for the entries of differences.ts.
 import { startEtcdCluster } from '../bench/peers/etcd.js';
-import { BENCH_KEY } from '../bench/protocols/conversation.js';
+import { BENCH_KEY } from '../bench/load/conversation.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { until } from '../cluster/waiting.js';
 import { Prng } from '../kit/prng.js';

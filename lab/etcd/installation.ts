@@ -8,6 +8,9 @@ import { root } from '../cluster/program.js';
 /** For each package, a shell command that succeeds if the package is not needed. */
 const DEBIAN = {
   bubblewrap: 'command -v bwrap',
+  'ceph-common': 'command -v ceph',
+  'ceph-mon': 'command -v ceph-mon',
+  'ceph-osd': 'command -v ceph-osd',
   curl: 'command -v curl',
   'etcd-client': 'command -v etcdctl',
   'etcd-server': 'command -v etcd',
@@ -37,6 +40,10 @@ const DEBIAN = {
   'libaxmlrpc-java': 'test -f /usr/share/java/axmlrpc.jar',
   'libxmlrpc-core-c3-dev': 'command -v xmlrpc-c-config',
   'libcurl4-openssl-dev': 'command -v curl-config',
+  radosgw: 'command -v radosgw',
+  rclone: 'command -v rclone',
+  rsync: 'command -v rsync',
+  syncthing: 'command -v syncthing',
 };
 const CONDA_FORGE = {
   'kubernetes-client': 'command -v kubectl',

@@ -1,10 +1,10 @@
 import { freePorts } from '../../../src/wire/net/freePorts.js';
-import type { System } from '../results.js';
+import type { System } from '../system.js';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { BenchTls } from '../cluster.js';
 import { startRelay } from '../conditions.js';
-import { BENCH_KEY } from '../protocols/conversation.js';
+import { BENCH_KEY } from '../load/conversation.js';
 import { temporaryFolder } from '../../cluster/cluster.js';
 import { HOST, peerSystem } from './peerServers.js';
 import { Program } from '../../cluster/program.js';

@@ -1,9 +1,8 @@
 import { messageOf } from '../../../src/util/errors.js';
 import type { Program } from '../../cluster/program.js';
 import { until } from '../../cluster/waiting.js';
-import type { Endpoint } from '../connection.js';
-import type { Roles, System, SystemServer } from '../results.js';
-import { rolesOf } from '../rounds.js';
+import type { Endpoint } from '../load/connection.js';
+import { type Roles, rolesOf, type System, type SystemServer } from '../system.js';
 
 /** A cluster of another system has this long to elect a leader. */
 const ELECTION_MS = 30_000;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { BATCH_BYTES, DataSet } from '../../../lab/bench/capacity/dataSet.js';
+import { BATCH_BYTES, DataSet } from '../../../lab/bench/cases/capacity/dataSet.js';
 import type { Answer } from '../../../lab/cluster/rawGrpc.js';
 import { stopEverything, temporaryFile } from '../../../lab/cluster/cluster.js';
 import { readPod } from '../../../lab/cluster/pod.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import type { Conversation } from '../../../lab/bench/protocols/conversation.js';
-import { putKey, updateFile } from '../../../lab/bench/protocols/http.js';
+import type { Conversation } from '../../../lab/bench/load/conversation.js';
+import { putKey, updateFile } from '../../../lab/bench/load/http.js';
 
 /** A reply is complete with its last byte and not before, and what comes after it is left alone. */
 function expectComplete(conversation: Conversation, reply: Buffer): void {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { Results, type Result, type Subject } from '../../../lab/bench/results.js';
+import { interleave } from '../../../lab/bench/rounds.js';
 import { runtimeMetricsOf } from '../../../lab/bench/serverMetrics.js';
-import { figure, markdownTable } from '../../../lab/bench/tables.js';
+import { figure, labelledTable, rankingTable } from '../../../lab/bench/tables.js';
 
 describe('the figures of the benchmark', () => {
   it('adds up all kinds of garbage collection, and reads the longest delay of the loop', () => {
@@ -20,28 +20,31 @@ describe('the figures of the benchmark', () => {
     expect(runtimeMetricsOf('')).to.deep.equal({ gcMs: 0, loopDelayMaxMs: Number.NaN });
   });
 
-  it('relates what was measured in the same round', () => {
-    const results = new Results();
-    const ours = {} as Subject;
-    const theirs = {} as Subject;
-    const resultOf = (perSecond: number): Result => ({ perSecond }) as Result;
-    for (const [a, b] of [
-      [10, 10],
-      [1, 2],
-      [8, 2],
-    ] as const) {
-      results.add(ours, 16, resultOf(a));
-      results.add(theirs, 16, resultOf(b));
-    }
-    expect(results.median(ours, 16, ({ perSecond }) => perSecond)).to.equal(8);
-    expect(results.ratio(ours, theirs, 16, ({ perSecond }) => perSecond)).to.equal(1);
+  it('measures the contenders of a row next to each other, in every round', async () => {
+    const order: string[] = [];
+    await interleave([{ name: 'a' }, { name: 'b' }], {
+      rounds: 2,
+      contenders: [{ role: 'ours' }, { role: 'counterpart' }] as const,
+      measure: ({ role }, { name }) => Promise.resolve(order.push(`${name} ${role}`)),
+    });
+    const round = ['a ours', 'a counterpart', 'b ours', 'b counterpart'];
+    expect(order).to.deep.equal([...round, ...round]);
+  });
+
+  it('takes each ratio within its round, and has no column for an absent contender', () => {
+    const rounds = [
+      { ours: { perSecond: 10 }, counterpart: { perSecond: 10 } },
+      { ours: { perSecond: 1 }, counterpart: { perSecond: 2 } },
+      { ours: { perSecond: 8 }, counterpart: { perSecond: 2 } },
+    ];
+    expect(rankingTable([{ name: 'put', rounds }], 'etcd').split('\n')).to.include.members([
+      '| call | per second | of etcd |',
+      '| put | 8 | 1.00 |',
+    ]);
   });
 
   it('prints a table, with a dash for unknown values', () => {
-    const table = markdownTable(
-      [{ head: 'who', isText: true }, { head: 'ms' }],
-      [['a', figure(Number.NaN, 1)]],
-    );
+    const table = labelledTable(['who', 'ms'], [['a', figure(Number.NaN, 1)]]);
     expect(table).to.equal('| who | ms |\n|---|---:|\n| a | - |');
   });
 });

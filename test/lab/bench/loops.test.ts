@@ -1,10 +1,10 @@
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { expect } from 'chai';
-import { Connection } from '../../../lab/bench/connection.js';
-import { closedLoop, Observations, openLoop, type Window } from '../../../lab/bench/loops.js';
-import type { Conversation } from '../../../lab/bench/protocols/conversation.js';
+import { Connection } from '../../../lab/bench/load/connection.js';
+import { closedLoop, Observations, openLoop, type Window } from '../../../lab/bench/load/loops.js';
+import type { Conversation } from '../../../lab/bench/load/conversation.js';
+import { until } from '../../../lab/cluster/waiting.js';
 
-const STALL_MS = 200;
 const WINDOW_MS = 500;
 
 /** Calls and replies of one byte. */
@@ -38,33 +38,27 @@ describe('the loops of the benchmark', () => {
     return { startMs, fromMs: startMs, endMs: startMs + durationMs };
   }
 
-  /** Answers immediately, except for one call. */
-  function stallOnce(): void {
+  it('an open loop counts the time of all calls that a stall delays', async () => {
+    const window = windowFromNow();
+    const hasEnded = (): boolean => performance.now() >= window.endMs;
+    answer = (socket) => void until('the window ends', hasEnded).then(() => socket.write('!'));
+    const seen = new Observations();
+    await openLoop([connection], 100, window, seen);
+    expect(seen.latenciesMs.length).to.equal(50);
+    for (const [call, ms] of seen.latenciesMs.entries()) expect(ms).to.be.at.least(WINDOW_MS - call * 10 - 1);
+  });
+
+  it('a closed loop counts each reply within its window once', async () => {
+    const window = { ...windowFromNow(Infinity) };
     let calls = 0;
     answer = (socket) => {
       calls += 1;
-      if (calls === 5) setTimeout(() => socket.write('!'), STALL_MS);
-      else socket.write('!');
+      if (calls === 5) window.endMs = performance.now();
+      socket.write('!');
     };
-  }
-
-  it('an open loop counts the time of all calls that a stall delays', async () => {
-    stallOnce();
     const seen = new Observations();
-    await openLoop([connection], 100, windowFromNow(), seen);
-    expect(seen.latenciesMs.length).to.equal(50);
-    // The calls that were due within the first half of the stall have waited for its second half.
-    const delayed = seen.latenciesMs.filter((ms) => ms >= STALL_MS / 2);
-    expect(delayed.length).to.be.at.least(10);
-    expect(Math.max(...seen.latenciesMs)).to.be.at.least(STALL_MS - 2);
-  });
-
-  it('a closed loop counts the stall once', async () => {
-    stallOnce();
-    const seen = new Observations();
-    await closedLoop([connection], windowFromNow(), seen);
-    expect(Math.max(...seen.latenciesMs)).to.be.at.least(STALL_MS - 2);
-    expect(seen.replies).to.equal(seen.latenciesMs.length);
+    await closedLoop([connection], window, seen);
+    expect([calls, seen.replies, seen.latenciesMs.length]).to.deep.equal([5, 4, 4]);
   });
 
   it('an open loop sends no call before it is due', async () => {
