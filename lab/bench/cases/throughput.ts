@@ -121,9 +121,8 @@ function permissionOf(
 /** Gives the cluster some files and a key. */
 async function fill(cluster: BenchCluster): Promise<void> {
   const client = cluster.connect(SurfStoreClient);
-  await Promise.all(
-    Array.from({ length: FILES }, (_, file) => client.updateFile(`file-${file}`, 1, ['d'.repeat(64)])),
-  );
+  // Concurrent calls would each need a TLS handshake, and a busy machine cannot finish them in time.
+  for (let file = 0; file < FILES; file += 1) await client.updateFile(`file-${file}`, 1, ['d'.repeat(64)]);
   await cluster.connect(KeyValueClient).put(BENCH_KEY, ['d'.repeat(64)]);
 }
 
