@@ -1,6 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const STEP_MS = 20;
+const HANG_MS = 120_000;
+
+/** The limit that applies in place of this one. Where time limits are off, a limit only ends a wait that hangs. */
+export function timeLimit(ms: number): number {
+  return process.env['SURFSTORE_TIME_LIMITS'] === 'off' ? Math.max(ms, HANG_MS) : ms;
+}
 
 /** Waits for one polling interval. */
 export function pause(): Promise<void> {
@@ -13,20 +19,22 @@ export async function until<T>(
   probe: () => Promise<T | false | undefined> | T | false | undefined,
   deadlineMs = 10_000,
 ): Promise<T> {
-  const endsAt = performance.now() + deadlineMs;
+  const limitMs = timeLimit(deadlineMs);
+  const endsAt = performance.now() + limitMs;
   for (;;) {
     const found = await probe();
     if (found !== undefined && found !== false) return found;
-    if (performance.now() > endsAt) throw new Error(`not within ${deadlineMs} ms: ${what}`);
+    if (performance.now() > endsAt) throw new Error(`not within ${limitMs} ms: ${what}`);
     await sleep(STEP_MS);
   }
 }
 
 /** Returns the result of the promise, or throws if it does not settle before the deadline. */
 export async function within<T>(promise: Promise<T>, deadlineMs: number, what: string): Promise<T> {
+  const limitMs = timeLimit(deadlineMs);
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(() => reject(new Error(`not within ${deadlineMs} ms: ${what}`)), deadlineMs);
+    timer = setTimeout(() => reject(new Error(`not within ${limitMs} ms: ${what}`)), limitMs);
   });
   try {
     return await Promise.race([promise, late]);

@@ -3,6 +3,7 @@ import type { Attempt } from '../../src/client/cluster/failures.js';
 import { LeaderWatch } from '../../src/client/cluster/leaderWatch.js';
 import { ConnectionPool } from '../../src/client/cluster/pool.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
+import { until } from '../support/xmlrpcServer.js';
 import { leading, ScriptedCluster, type Reply, type Script } from './cluster.js';
 
 const no: Reply = { value: new Map([['hasQuorum', false]]) };
@@ -28,6 +29,13 @@ async function watched(
   return new LeaderWatch(cluster.servers, pool).over(first, attempt);
 }
 
+/** An attempt that succeeds once the other servers have been asked this often. */
+async function answerAfter(questions: number): Promise<Attempt<string>> {
+  const previous = cluster;
+  await until(() => cluster !== previous && cluster.asked.length >= questions);
+  return { value: 'late' };
+}
+
 describe('client: a server that is silent', () => {
   afterEach(async () => {
     pool.close();
@@ -48,22 +56,11 @@ describe('client: a server that is silent', () => {
   });
 
   it('is asked about ever more rarely while there is no majority', async () => {
-    const answer = new Promise<Attempt<string>>((resolve) => {
-      setTimeout(() => resolve({ value: 'at last' }), 3_000);
-    });
-    await watched(answer, 'silence', no);
-    // Every 100 ms it would have been 27 questions.
-    expect(cluster.asked.length).to.be.within(1, 20);
+    await watched(answerAfter(17), 'silence', no);
+    expect(cluster.askedAt[16] - cluster.askedAt[15]).to.be.above(900);
   });
 
   it('keeps its calls while no other one leads a majority', async () => {
-    const answer = new Promise<Attempt<string>>((resolve) => {
-      const timer = setInterval(() => {
-        if (cluster.asked.length < 3) return;
-        clearInterval(timer);
-        resolve({ value: 'late' });
-      }, 5);
-    });
-    expect(await watched(answer, 'silence', no, cutOff)).to.deep.equal({ value: 'late' });
+    expect(await watched(answerAfter(3), 'silence', no, cutOff)).to.deep.equal({ value: 'late' });
   });
 });

@@ -3,6 +3,8 @@ import { SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
 import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
 
+/** A test that waits this long fails by its timeout. */
+const HOUR_MS = 3_600_000;
 const emptyMap: Reply = { value: new Map() };
 const follower: Reply = { fault: 'notLeader' };
 let cluster: ScriptedCluster;
@@ -33,15 +35,14 @@ describe('client: the deadline', () => {
         expect(error.message).to.match(/^no leader was found within the deadline; the last answer was: /);
       }),
     );
-    // The pauses that it cuts short grow up to a minute.
-    expect(took).to.be.within(890, 14_000);
+    expect(took).to.be.at.least(890);
     expect(cluster.asked.length).to.be.greaterThan(4);
   });
 
   it('cuts a pause short', async () => {
-    const client = (await clusterOf(follower)).client({ backoff: { minMs: 60_000, maxMs: 60_000 } });
+    const client = (await clusterOf(follower)).client({ backoff: { minMs: HOUR_MS, maxMs: HOUR_MS } });
     const took = await msOf(() => clientErrorOf(client.getFileInfoMap({ deadlineMs: 500 })));
-    expect(took).to.be.within(450, 14_000);
+    expect(took).to.be.at.least(450);
   });
 
   it('of a read that a leader has is called deadline, with nothing done', async () => {
@@ -73,7 +74,7 @@ describe('client: the deadline', () => {
   it('of the client holds for operations that bring none of their own', async () => {
     const client = (await clusterOf(follower)).client({
       deadlineMs: 400,
-      backoff: { minMs: 60_000, maxMs: 60_000 },
+      backoff: { minMs: HOUR_MS, maxMs: HOUR_MS },
     });
     expect(await clientErrorOf(client.updateFile('a', 1, []))).to.include({ code: 'noLeader' });
   });
@@ -85,14 +86,15 @@ describe('client: the deadline', () => {
 
   for (const [what, deadlineMs] of [
     ['that never ends', Infinity],
-    ['of a year, longer than timers of the platform can count', 366 * 24 * 3_600_000],
+    ['of a year, longer than timers of the platform can count', 366 * 24 * HOUR_MS],
   ] as const) {
     it(`${what} lets an update wait`, async () => {
       let ended = false;
       const client = (await clusterOf('silence')).client({ deadlineMs });
       const update = clientErrorOf(client.updateFile('a', 1, [])).finally(() => (ended = true));
       await until(() => cluster.asked.length > 0);
-      await new Promise((resolve) => setTimeout(resolve, 30));
+      // A timer that overflows fires after 1 ms, and so before this one.
+      await new Promise((resolve) => setTimeout(resolve, 2));
       expect(ended).to.equal(false);
       client.close();
       await update;

@@ -271,9 +271,9 @@ describe('the client for records, feeds and transactions', () => {
 
     it('aborts its signal before it can expire, if no renewal is answered', async () => {
       await start([[granted, 'silence']]);
-      const late = sleep(1_900);
       const { signal } = await client.lease(2_000);
-      await late;
+      // Timers fire in order, and the lease has set its own by now.
+      await sleep(1_900);
       expect(String(signal.reason)).to.include('it could not be renewed within 2000 ms');
     });
   });

@@ -2,7 +2,7 @@
 import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { until } from '../../lab/cluster/waiting.js';
+import { timeLimit, until } from '../../lab/cluster/waiting.js';
 import { type Client, connect } from '../../src/client/index.js';
 import { type Driver, pythonDriver, typeScriptDriver } from './drivers.js';
 import { concurrently, type SlowLine, slowLine } from './slowLine.js';
@@ -65,15 +65,15 @@ const scenarios: Record<string, (surroundings: Surroundings) => Promise<void>> =
   async 'a deadline that is given is a total'({ direct, name, call, open }) {
     await direct.keys.set(name, MEDIUM);
     const limits = { deadlineMs: 2_000 };
-    expect(await failureMs(call('keys.get', [name], limits))).to.be.below(6_000);
-    expect(await failureMs((await open(limits))('keys.set', [name, MEDIUM]))).to.be.below(6_000);
+    expect(await failureMs(call('keys.get', [name], limits))).to.be.below(timeLimit(6_000));
+    expect(await failureMs((await open(limits))('keys.set', [name, MEDIUM]))).to.be.below(timeLimit(6_000));
   },
 
   async 'an upload to a server that falls silent ends at the default deadline'({ line, name, call }) {
     const failure = failureMs(call('keys.set', [name, LARGE]));
     await until('the upload has begun', () => line.bytes.up > RATE / 2, LONG_TIMEOUT_MS);
     line.proxy.hold();
-    expect(await failure).to.be.below(36_000);
+    expect(await failure).to.be.below(timeLimit(36_000));
   },
 };
 

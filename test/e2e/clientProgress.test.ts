@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { timeLimit } from '../../lab/cluster/waiting.js';
 import { Connection } from '../../src/client/cluster/connection.js';
 import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { concurrently, slowLine } from '../clients/slowLine.js';
@@ -76,14 +77,14 @@ describe('default deadlines that follow progress', function () {
         const timer = setInterval(() => response.write(' '), 50);
         response.once('close', () => clearInterval(timer));
       });
-      expect(tookMs).to.be.below(3 * DEFAULT_MS);
+      expect(tookMs).to.be.below(timeLimit(3 * DEFAULT_MS));
     },
 
     async 'an upload to a server that is not ready reaches the deadline'() {
       const tookMs = await failureMs(({ url }, response) => {
         if (url === '/readyz') response.writeHead(503).end();
       });
-      expect(tookMs).to.be.below(3 * DEFAULT_MS);
+      expect(tookMs).to.be.below(timeLimit(3 * DEFAULT_MS));
     },
 
     async 'a ready server that refuses every upload does not hold the call'() {
@@ -91,7 +92,7 @@ describe('default deadlines that follow progress', function () {
         if (url === '/readyz') response.end();
         else setTimeout(() => response.writeHead(503).end(), DEFAULT_MS / 2);
       });
-      expect(tookMs).to.be.below(5 * DEFAULT_MS);
+      expect(tookMs).to.be.below(timeLimit(5 * DEFAULT_MS));
     },
 
     async 'an attemptMs that is given is not extended for a ready server'() {
@@ -99,7 +100,7 @@ describe('default deadlines that follow progress', function () {
         if (url === '/readyz') response.end();
       }, 100);
       // Two attempts, each with four seconds per MiB, and the deadline after them.
-      expect(tookMs).to.be.below(12 * DEFAULT_MS);
+      expect(tookMs).to.be.below(timeLimit(12 * DEFAULT_MS));
     },
   });
 });

@@ -12,7 +12,7 @@ import {
 } from '../../lab/cluster/cluster.js';
 import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
-import { OpenCall, timed, until, within } from '../../lab/cluster/waiting.js';
+import { OpenCall, timed, timeLimit, until, within } from '../../lab/cluster/waiting.js';
 import { apartFromDelays, apartFromLeaders, logLinesOf } from '../support/logLines.js';
 
 /** A server that is told to stop has ended after this long. */
@@ -33,9 +33,7 @@ describe('a server process', () => {
   after(stopEverything);
 
   it('writes one line when it is ready, and only who leads and who called a hook while leaders are crashed and restored', async () => {
-    const startedAt = performance.now();
     const cluster = await Cluster.start(3);
-    const readyMs = performance.now() - startedAt;
     let leader = await cluster.leader();
     const crashed: number[] = [];
     for (let version = 1; version <= 2; version += 1) {
@@ -66,13 +64,12 @@ describe('a server process', () => {
         .map(({ leader: by, term }) => `${String(by)} in ${String(term)}`);
       expect(changes, 'one line for each change of leader').to.deep.equal([...new Set(changes)]);
     }
-    console.log(`      three servers were ready after ${Math.round(readyMs)} ms`);
   });
 
   it('starts in well under five seconds, alone', async () => {
     const { tookMs } = await timed(() => Cluster.start(1));
     console.log(`      one server was ready after ${Math.round(tookMs)} ms`);
-    expect(tookMs).to.be.below(5_000);
+    expect(tookMs).to.be.below(timeLimit(5_000));
   });
 
   for (const signal of signals) {

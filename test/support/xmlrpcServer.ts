@@ -1,5 +1,6 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { timeLimit } from '../../lab/cluster/waiting.js';
 import { FastPath, type FastPathOptions } from '../../src/wire/http/fastPath.js';
 import { noCallEvents } from '../../src/wire/http/clientCall.js';
 import { HttpCall } from '../../src/wire/http/httpCall.js';
@@ -121,7 +122,8 @@ export async function exchangeRaw(port: number, text: string | Buffer): Promise<
 }
 
 /** Resolves once the condition holds, checked in each of the next event-loop iterations, and then every millisecond. */
-export async function until(condition: () => boolean, withinMs = 15_000): Promise<void> {
+export async function until(condition: () => boolean): Promise<void> {
+  const withinMs = timeLimit(50_000);
   const endsAt = performance.now() + withinMs;
   for (let checks = 1; !condition(); checks += 1) {
     if (performance.now() > endsAt) throw new Error(`not so within ${withinMs} ms: ${condition.toString()}`);

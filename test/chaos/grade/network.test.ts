@@ -7,6 +7,7 @@ import { AddressTranslator } from '../../../chaos/grade/network/addressTranslato
 import { Network } from '../../../chaos/grade/network/network.js';
 import { until } from '../../../chaos/grade/subject/subject.js';
 import { Timeline } from '../../../chaos/grade/timeline/timeline.js';
+import { timeLimit } from '../../../lab/cluster/waiting.js';
 import { freePorts } from '../../../src/wire/net/freePorts.js';
 
 describe('grade: the translation of addresses', () => {
@@ -83,7 +84,7 @@ describe('grade: the network between two servers', () => {
   async function awaitHeld(): Promise<void> {
     const isHeld = (): Promise<true | undefined> =>
       Promise.resolve(network.links[0]?.isAwaited === true || undefined);
-    expect(await until(5_000, isHeld, 5)).to.equal(true);
+    expect(await until(timeLimit(5_000), isHeld, 5)).to.equal(true);
   }
 
   it('names a server by the address that the receiver knows, in requests and in answers', async () => {
@@ -116,7 +117,7 @@ describe('grade: the network between two servers', () => {
     await answer;
     expect(received).to.deep.equal([]);
     network.deliver(route);
-    expect(await until(5_000, () => Promise.resolve(received[0]), 5)).to.equal('late');
+    expect(await until(timeLimit(5_000), () => Promise.resolve(received[0]), 5)).to.equal('late');
   });
 
   it('delivers a held answer across a cut, but not the next request on its connection', async () => {
@@ -135,12 +136,12 @@ describe('grade: the network between two servers', () => {
     text(connect({ host: '127.0.0.1', port: routes[0]?.[1] ?? 0, allowHalfOpen: true }).end(bytes));
 
   const awaitNoConnection = (): Promise<true | undefined> =>
-    until(5_000, () => Promise.resolve(network.links[0]?.connections.size === 0 || undefined), 5);
+    until(timeLimit(5_000), () => Promise.resolve(network.links[0]?.connections.size === 0 || undefined), 5);
 
   it('delivers a held answer to a caller that has closed its half of the connection', async () => {
     network.hold('answers', route);
     const answer = sendRaw('POST / HTTP/1.0\r\nContent-Length: 4\r\n\r\nhalf');
-    await until(5_000, () => Promise.resolve(network.links[0]?.hasHeld === true || undefined), 5);
+    await until(timeLimit(5_000), () => Promise.resolve(network.links[0]?.hasHeld === true || undefined), 5);
     network.deliver(route);
     expect(await answer).to.match(/half$/);
     expect(await awaitNoConnection()).to.equal(true);

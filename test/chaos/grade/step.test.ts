@@ -1,3 +1,4 @@
+import { mock } from 'node:test';
 import { expect } from 'chai';
 import { RpcFault } from '../../../chaos/calls/outcome.js';
 import { findDenialProofs } from '../../../chaos/grade/history/crashedAnswers.js';
@@ -349,29 +350,21 @@ describe('grade: the budget', () => {
 });
 
 describe('grade: a stall of the machine', () => {
-  const looked = () => new Promise((resolve) => setTimeout(resolve, 120));
+  afterEach(() => mock.restoreAll());
 
-  it("is detected, and not confused with the grader's own CPU use", async () => {
+  it("is detected, and not confused with the grader's own CPU use", () => {
+    let [nowMs, usedMs] = [0, 0];
+    mock.method(performance, 'now', () => nowMs);
+    mock.method(process, 'cpuUsage', (since?: NodeJS.CpuUsage) => ({
+      user: 1_000 * usedMs - (since?.user ?? 0),
+      system: 0,
+    }));
     const watch = new StallWatch();
-    try {
-      await looked();
-      const beforeWork = performance.now();
-      const before = process.cpuUsage();
-      let usedMs = 0;
-      while (usedMs < 300) usedMs = process.cpuUsage(before).user / 1_000;
-      const waitedMs = performance.now() - beforeWork - usedMs;
-      await looked();
-      expect(watch.longestSince(beforeWork)).to.be.at.most(waitedMs + 100);
-      const beforeStall = performance.now();
-      const usage = process.cpuUsage();
-      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
-      await looked();
-      // The compiler's and the collector's threads may work meanwhile, which is no stall.
-      const { user, system } = process.cpuUsage(usage);
-      expect(watch.longestSince(beforeStall)).to.be.within(900 - (user + system) / 1_000, 5_000);
-      expect(watch.longestSince(performance.now())).to.equal(0);
-    } finally {
-      watch.close();
-    }
+    watch.close();
+    [nowMs, usedMs] = [1_000, 900];
+    expect(watch.longestSince(0)).to.equal(0);
+    [nowMs, usedMs] = [2_000, 1_000];
+    expect(watch.longestSince(1_000)).to.be.within(800, 900);
+    expect(watch.longestSince(2_000)).to.equal(0);
   });
 });

@@ -1,7 +1,5 @@
 """The rules for a cluster of any size: elections, majorities, blocked calls and catching up."""
 
-import time
-
 from surf import CATCH_UP_S, Cluster, Waiting, check, equal, fault_of, main, until
 
 
@@ -55,8 +53,7 @@ def check_minority(cluster, leader):
     equal(cluster[leader].getfileinfomap(), expected_map(version), "the map with a bare majority")
     for server in crashed:
         equal(cluster[server].restore(), True, "restore")
-    time.sleep(CATCH_UP_S)
-    equal(cluster.versions("any.txt"), [version] * len(cluster.servers), "versions one second later")
+    cluster.catch_up("any.txt", version)
     return version
 
 

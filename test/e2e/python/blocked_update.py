@@ -2,7 +2,7 @@
 
 import time
 
-from surf import Cluster, Waiting, check, equal, main
+from surf import Cluster, Waiting, check, equal, main, time_limit
 
 
 def run(addresses):
@@ -25,7 +25,7 @@ def run(addresses):
     for call in (update, listing):
         fault = call.fault(1.0, "the call on the crashed leader ends")
         check(fault.faultString.startswith("isCrashed"), "the fault says why: %r" % fault)
-    check(time.monotonic() - crashed_at < 1.0, "the calls end at once")
+    check(time.monotonic() - crashed_at < time_limit(1.0), "the calls end at once")
 
 
 main(run)

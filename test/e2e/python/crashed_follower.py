@@ -1,8 +1,6 @@
 """A follower that is crashed while the others go on has what it missed one second after it is restored."""
 
-import time
-
-from surf import CATCH_UP_S, Cluster, equal, main
+from surf import Cluster, equal, main
 
 
 def run(addresses):
@@ -12,16 +10,14 @@ def run(addresses):
     name = "crashed_follower.txt"
 
     equal(cluster[leader].updatefile(name, 1, ["a"]), True, "version 1")
-    time.sleep(CATCH_UP_S)
-    equal(cluster[third].tester_getversion(name), 1, "version on the follower")
+    cluster.catch_up(name, 1)
 
     equal(cluster[third].crash(), True, "crash")
     equal(cluster[leader].updatefile(name, 2, ["b"]), True, "version 2 without the follower")
     equal(cluster[third].tester_getversion(name), 1, "version on the crashed follower")
 
     equal(cluster[third].restore(), True, "restore")
-    time.sleep(CATCH_UP_S)
-    equal(cluster[third].tester_getversion(name), 2, "version on the restored follower")
+    cluster.catch_up(name, 2)
     equal(cluster[leader].isLeader(), True, "the leader still leads")
 
 

@@ -1,8 +1,6 @@
 """A crashed minority misses every update, and has them all one second after it is restored; again and again."""
 
-import time
-
-from surf import CATCH_UP_S, Cluster, equal, main
+from surf import Cluster, equal, main
 
 
 def run(addresses):
@@ -22,8 +20,7 @@ def run(addresses):
                 equal(cluster[server].tester_getversion(name), version - version_gap(version), "crashed server")
         for server in crashed:
             equal(cluster[server].restore(), True, "restore")
-        time.sleep(CATCH_UP_S)
-        equal(cluster.versions(name), [version] * len(addresses), "versions after a second")
+        cluster.catch_up(name, version)
         equal(cluster.leaders(), [leader], "leaders after the return of the minority")
 
 

@@ -4,7 +4,7 @@ import json
 import time
 
 from rest import Lines, Servers, ask
-from surf import ELECTION_S, check, equal, main, until
+from surf import ELECTION_S, check, equal, main, time_limit, until
 
 VALUES = ["v", "", 22, -1.5, True, None, [], ["a", {"b": None}], {"name": "bob", "age": "22"}, "\u00e4\u2028\U0001f600"]
 
@@ -96,7 +96,7 @@ def leaders_removed(servers):
         reply = over_tcp(address, {**message, "timeout_ms": 1000})
         equal(reply["code"], "fail", "one server of three")
         check("majority" in reply["payload"]["message"], "a reason: %r" % reply)
-        check(time.monotonic() - begun < 5, "within the deadline")
+        check(time.monotonic() - begun < time_limit(5), "within the deadline")
     servers.start(*(server for server in range(3) if server != last))
     servers.leader()
     reply, _ = follow(servers, last, over_http, get("after"))

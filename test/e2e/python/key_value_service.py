@@ -4,7 +4,7 @@ import json
 import time
 
 from rest import Servers, ask, status_of
-from surf import check, equal, main
+from surf import check, equal, main, time_limit
 
 
 def run(arguments):
@@ -110,7 +110,7 @@ def two_shut_down(servers):
         code, kind, text = answer
         equal(code, 503, "%s with one of three" % what)
         check(kind.startswith("text/plain") and "majority" in text, "a reason: %r" % text)
-    check(time.monotonic() - begun < 10, "within their deadlines")
+    check(time.monotonic() - begun < time_limit(10), "within their deadlines")
     equal(json.loads(get(servers, remaining, "/keys/a?consistency=local")[2]), ["last"], "what the last server has")
     check(status_of(servers.addresses[remaining])["state"] != 2, "nobody leads")
     servers.start(follower, leader)

@@ -3,7 +3,7 @@
 import time
 import xmlrpc.client
 
-from surf import Cluster, check, equal, main
+from surf import Cluster, check, equal, main, time_limit
 
 
 def run(addresses):
@@ -18,7 +18,7 @@ def run(addresses):
         except xmlrpc.client.Fault as fault:
             answer = fault
         check(str(answer) != "", "%s gives something to print" % method)
-        check(time.monotonic() - started_at < 2, "%s answers at once" % method)
+        check(time.monotonic() - started_at < time_limit(2), "%s answers at once" % method)
         return answer
 
     cluster.leader()

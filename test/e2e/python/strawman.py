@@ -2,7 +2,7 @@
 
 import time
 
-from surf import Cluster, Process, check, equal, main
+from surf import Cluster, Process, check, equal, main, time_limit
 
 
 def run(arguments):
@@ -18,7 +18,7 @@ def run(arguments):
         roles = set()
         began_at = time.monotonic()
         while time.monotonic() < began_at + seconds or not any("andidate" in role for role in roles):
-            check(time.monotonic() < began_at + 15.0, "somebody is a candidate, roles: %r" % roles)
+            check(time.monotonic() < began_at + time_limit(15.0), "somebody is a candidate, roles: %r" % roles)
             equal(cluster.leaders(up), [], "leaders among %d of 5" % len(up))
             roles |= {cluster[i].status()["role"] for i in up}
             time.sleep(0.02)

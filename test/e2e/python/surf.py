@@ -46,8 +46,14 @@ def fault_of(call, *args):
     raise Failure("gave %r and no fault" % (value,))
 
 
+def time_limit(seconds):
+    """Where time limits are off, a limit only ends a wait that hangs."""
+    return max(seconds, 50) if os.environ.get("SURFSTORE_TIME_LIMITS") == "off" else seconds
+
+
 def until(what, probe, deadline_s):
     """Waits until the probe gives something other than None or False, and gives that."""
+    deadline_s = time_limit(deadline_s)
     ends_at = time.monotonic() + deadline_s
     while True:
         found = probe()
@@ -81,6 +87,7 @@ class Waiting:
         check(self.is_waiting, "ended without a majority: %r" % (self.error or self.value,))
 
     def result(self, deadline_s, what):
+        deadline_s = time_limit(deadline_s)
         self._thread.join(deadline_s)
         check(not self.is_waiting, "not within %s s: %s" % (deadline_s, what))
         if self.error is not None:
@@ -122,6 +129,10 @@ class Cluster:
 
     def versions(self, name):
         return [server.tester_getversion(name) for server in self.servers]
+
+    def catch_up(self, name, version):
+        """Waits until all servers have this version."""
+        until("version %d on all" % version, lambda: set(self.versions(name)) == {version}, CATCH_UP_S)
 
     def nobody_leads(self, seconds, among=None):
         """No server leads now, nor during the next few election timeouts."""

@@ -168,15 +168,11 @@ describe('api: the answer of getfileinfomap', () => {
 
   it('makes the XML of a file once per update, not once per listing', () => {
     const files = new Files();
-    for (let index = 0; index < 2000; index += 1)
-      files.update(`file${index}`, Array<string>(100).fill('hash'));
-    const time = (): number => {
-      const before = performance.now();
-      serializeValue(files.answer());
-      return performance.now() - before;
-    };
-    const first = time();
-    const later = Math.min(time(), time(), time(), time(), time());
-    expect(later).to.be.lessThan(first / 2);
+    for (let index = 0; index < 2000; index += 1) files.update(`file${index}`, ['hash']);
+    const pieces = () => [...(files.answer() as PrebuiltXml).pieces()];
+    const first = new Set(pieces());
+    expect(first.size).to.be.above(50);
+    files.update('file1000', ['other']);
+    expect(pieces().filter((piece) => !first.has(piece))).to.have.length(1);
   });
 });

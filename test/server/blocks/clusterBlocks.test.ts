@@ -423,7 +423,7 @@ function begun(store: CollectedStore): string {
 
 /** Lets background work finish: nothing in these worlds takes longer than a turn. */
 function settled(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 5));
+  return new Promise((resolve) => setImmediate(resolve));
 }
 
 describe('the blocks of a cluster whose members change', () => {

@@ -182,7 +182,8 @@ describe('DirectoryBlockStore', () => {
   it('renews the age of a block that is asked for or put again', async () => {
     const store = await open();
     await store.put(kelp);
-    const ageOf = (): number => Date.now() - statSync(pathOf(hash)).mtimeMs;
+    const storedAt = statSync(pathOf(hash)).mtimeMs;
+    const ageOf = (): number => storedAt - statSync(pathOf(hash)).mtimeMs;
     for (const use of [() => store.has([hash]), () => store.put(kelp)]) {
       utimesSync(pathOf(hash), 1_000, 1_000);
       await store.get(hash);

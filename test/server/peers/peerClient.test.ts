@@ -76,7 +76,7 @@ describe('peers: the client of a peer', () => {
       Object.fromEntries(
         Object.keys(full).map((kind) => [kind, held.filter((each) => each === kind).length]),
       );
-    await until(() => Object.entries(full).every(([kind, count]) => (counts()[kind] ?? 0) >= count), 50_000);
+    await until(() => Object.entries(full).every(([kind, count]) => (counts()[kind] ?? 0) >= count));
 
     const transport = new RpcTransport(new Map([[1, client]]), HOUR_MS);
     for (const request of Object.values(requests)) {

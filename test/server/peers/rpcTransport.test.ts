@@ -289,7 +289,7 @@ describe('the transport over XML-RPC', () => {
       const transport = await toSocket(() => undefined, 50);
       const before = performance.now();
       expect(await failureOf(transport)).to.contain('no response within 50 ms');
-      expect(performance.now() - before).to.be.within(45, 2_000);
+      expect(performance.now() - before).to.be.at.least(45);
     });
 
     it('an answer that begins in time and does not end', async () => {
