@@ -76,6 +76,7 @@ export class RepeatedRequest {
   private failures = 0;
   private mayBeDone = false;
   private numbered: NumberedCall | undefined;
+  private firstArrivedMs: number | undefined;
   private wasExpired = false;
   private hangUp: () => void = () => undefined;
   private server: SimServer | undefined;
@@ -256,7 +257,10 @@ export class RepeatedRequest {
     { node, gate, router, state }: SimProcess,
     answer: (reply: Reply) => void,
   ): void {
-    const arrivedMs = this.time.nowMs;
+    this.firstArrivedMs ??= this.time.nowMs;
+    // A follower answers a retry when it applies any attempt of the request, which a majority may have committed earlier.
+    const isRetried = route === 'routed' && this.numbered !== undefined;
+    const arrivedMs = isRetried ? this.firstArrivedMs : this.time.nowMs;
     const { request } = this;
     const { routedMs } = this.behaviour;
     const waitFor = <T>({ promise, cancel }: PendingCall<T>, replyTo: (result: T) => Reply): void => {
