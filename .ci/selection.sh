@@ -19,6 +19,20 @@ select_only() {
   selected=${names[*]}
 }
 
+select_job() {
+  selected=$(
+    job() { current=$1; }
+    paired() { [ "$current" != "$chosen" ] || printf '%s ' "$1"; }
+    alone() { paired "$1"; }
+    chosen=$1 steps
+  )
+}
+
+select_with() {
+  [ "${#selector[@]}" -eq 0 ] || refuse 'give only one job, --since or --only'
+  selector=("$@")
+}
+
 select_since() {
   local commit path paths
   commit=$(git rev-parse --quiet --verify --end-of-options "$1^{commit}") ||
@@ -52,10 +66,10 @@ while [ "$#" -gt 0 ]; do
     --since=* | --only=*) set -- "$1" "${1%%=*}" "${1#*=}" "${@:2}" ;;
     --since | --only)
       [ -n "${2-}" ] || refuse "$1 needs a value"
-      [ "${#selector[@]}" -eq 0 ] || refuse 'give either --since or --only, and only once'
-      selector=("select_${1#--}" "$2")
+      select_with "select_${1#--}" "$2"
       shift
       ;;
+    deterministic | servers | programs) select_with select_job "$1" ;;
     --list) only_lists=yes ;;
     -h | --help)
       echo "$usage"
@@ -76,7 +90,7 @@ fi
 all_steps=$(
   paired() { printf '%s ' "$1"; }
   alone() { paired "$1"; }
-  background() { paired "$1"; }
+  job() { :; }
   steps
 )
 selected=all

@@ -1,6 +1,6 @@
-# What .ci/run and .ci/nightly share. Sourcing this file installs what the project needs. The last line of their output is
-# "N passed, N failed": mocha's own counts, and one for each other check. If a check cannot run on this machine, the line
-# before says how many were skipped. They exit with 0 only when nothing failed.
+# What .ci/run and .ci/nightly share. The last line of their output is "N passed, N failed": mocha's own counts, and one
+# for each other check. If a check cannot run on this machine, the line before says how many were skipped. They exit with
+# 0 only when nothing failed.
 
 set -u
 cd -P -- "$(dirname -- "${BASH_SOURCE[0]}")/.." || exit 1
@@ -52,10 +52,12 @@ print_times() {
   while read -r seconds name; do printf '%4d:%02d  %s\n' $((seconds / 60)) $((seconds % 60)) "$name"; done
 }
 
+# finish [LINE...]: prints the times, these lines and the counts, and exits.
 finish() {
   if [ -s "$TEST_FILE_TIMES" ]; then sort -rn "$TEST_FILE_TIMES" | sed -n 1,10p | print_times 'the slowest test files'; fi
   { sort -rn "$results/step-times" && echo "$SECONDS in total"; } | print_times 'the time of each step'
   if [ "${#failures[@]}" -gt 0 ]; then printf '\nFAILED: %s' "${failures[@]}"; echo; fi
+  if [ "$#" -gt 0 ]; then printf '%s\n' "$@"; fi
   if [ "$skipped" -gt 0 ]; then printf '%d skipped\n' "$skipped"; fi
   printf '%d passed, %d failed\n' "$passed" "$failed"
   [ "$failed" -eq 0 ]
@@ -119,12 +121,10 @@ begin() {
   begun[step_count]="$! $1"
 }
 
-# conclude [WEIGHT]: waits until all begun steps have ended, or until the weights of the remaining steps add up to at
-# most WEIGHT. The indexes of `weights` are the numbers of steps.
-weights=()
+# conclude [COUNT]: waits until all begun steps have ended, or all but COUNT.
 conclude() {
   local number pid name
-  while [ "${#begun[@]}" -gt 0 ] && [ "$((${weights[*]/%/ +} 0))" -gt "${1--1}" ]; do
+  while [ "${#begun[@]}" -gt "${1-0}" ]; do
     sleep 0.2
     for number in "${!begun[@]}"; do
       pid=${begun[number]%% *} name=${begun[number]#* }
@@ -133,7 +133,7 @@ conclude() {
       cat "$results/$number.output"
       wait "$pid"
       tally "$number" "$name" $?
-      unset 'begun[number]' 'weights[number]'
+      unset 'begun[number]'
     done
   done
 }
@@ -149,25 +149,9 @@ apt_install() {
   bash scripts/aptInstall.sh "$@" || echo "continuing without $*"
 }
 
-# The tests drive the servers with Python and, where it is offered, with the xmlrpc command of xmlrpc-c, which Debian
-# keeps among that library's development files, the locks with etcdctl, and the pages with Chromium.
-install_system_packages() {
-  local missing=()
-  command -v python3 >/dev/null || missing+=(python3)
-  python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
-  command -v xmlrpc >/dev/null || missing+=(libxmlrpc-core-c3-dev)
-  command -v etcdctl >/dev/null || missing+=(etcd-client)
-  command -v chromium-headless-shell >/dev/null || missing+=(chromium-headless-shell)
-  [ "${#missing[@]}" -gt 0 ] || return 0
-  printf '\n== system packages: %s\n' "${missing[*]}"
-  local package
-  for package in "${missing[@]}"; do apt_install "$package"; done
-  command -v python3 >/dev/null || failure 'python3 is not installed'
-}
-
 # npm asks again when a request fails, but not when an answer breaks off in the middle. What has arrived stays in its
 # cache, so another try goes on from there.
-install_packages() {
+npm_ci() {
   local try
   for try in 1 2 3 4; do
     npm ci --include=dev && return
@@ -190,14 +174,14 @@ unchanged_work_tree() {
   }
 }
 
+install_packages() {
+  printf '\n== npm ci\n'
+  if ! timed 0 'npm ci' npm_ci; then
+    failure 'npm ci'
+    finish
+  fi
+  # Node.js parses these certificates at every start. Only npm needs them, unless npm has a file of its own.
+  [ "$(npm config get cafile)" = null ] || unset NODE_EXTRA_CA_CERTS
+}
+
 before=$(work_tree)
-timed 0 'system packages' install_system_packages
-
-printf '\n== npm ci\n'
-if ! timed 0 'npm ci' install_packages; then
-  failure 'npm ci'
-  finish
-fi
-
-# Node.js parses these certificates at every start. Only npm needs them, unless npm has a file of its own.
-[ "$(npm config get cafile)" = null ] || unset NODE_EXTRA_CA_CERTS

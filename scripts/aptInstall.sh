@@ -4,6 +4,10 @@
 #   bash scripts/aptInstall.sh PACKAGE...
 
 set -eu
+if [ "${SURFSTORE_INSTALL-}" = off ]; then
+  echo "SURFSTORE_INSTALL is off: not installing $*" >&2
+  exit 1
+fi
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
   echo "not root, or no apt-get: cannot install $*" >&2
   exit 1

@@ -152,12 +152,6 @@ begin_build() {
   find "${sources[@]}" -newer "$fresh/.stamp" -exec touch -r "$fresh/.stamp" {} +
 }
 
-# forward OLD NEW: released versions had this module at src/OLD.js, and their manuals name that path.
-forward() {
-  mkdir -p "$fresh/src/${1%/*}"
-  printf "export * from '../../lab/%s.js';\n" "$2" >"$fresh/src/$1.js"
-}
-
 compile() {
   local tsc="$build_root/node_modules/typescript/bin/tsc" old="$build_root/.dist-old"
   [ -f "$tsc" ] || die "the compiler is not installed: run npm ci in $build_root"
@@ -171,10 +165,6 @@ compile() {
   quietly node "$build_root/scripts/bundleProgram.mjs" "$fresh" || die 'the program could not be bundled, see above'
   quietly node "$build_root/scripts/commonJs.mjs" "$fresh" || die 'the CommonJS build failed, see above'
   quietly node "$build_root/scripts/bundleLevelDb.mjs" "$fresh" || die 'LevelDB could not be bundled, see above'
-  forward sim/main sim/main
-  forward sim/scenariosMain sim/scenariosMain
-  forward explore/main explore/main
-  forward verify/index kit/linearizability/index
   chmod +x "$fresh/src/cli/main.js"
   if [ -e "$dist" ]; then mv "$dist" "$old"; fi
   mv "$fresh" "$dist"

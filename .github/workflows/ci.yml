@@ -6,6 +6,8 @@ on:
   pull_request:
   schedule:
     - cron: '17 2 * * *'
+  # Before a release.
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -13,12 +15,17 @@ permissions:
 jobs:
   checks:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
         # The oldest supported release, and the maintained release that the manual recommends.
         node: [20, 24]
+        script: >-
+          ${{ fromJSON(
+            github.event_name == 'schedule' && '["nightly deterministic", "nightly servers"]'
+            || github.event_name == 'workflow_dispatch' && '["nightly programs"]'
+            || '["run"]') }}
     # The scripts install Debian packages as root, and some tests create namespaces and mounts.
     container:
       image: node:${{ matrix.node }}-bookworm
@@ -26,4 +33,4 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/${{ github.event_name == 'schedule' && 'nightly' || 'run' }}
+      - run: bash .ci/${{ matrix.script }}

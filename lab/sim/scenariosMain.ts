@@ -89,7 +89,7 @@ async function playSeeds(
 
 function failureText({ name }: Scenario, seed: number, message: string): string {
   const conditions = flags.with.length === 0 ? '' : ` --with ${flags.with.join(',')}`;
-  const command = `npm run scenarios -- --only "${name}"${conditions} --seed ${seed} --seeds 1 --trace`;
+  const command = `npm run check -- scenarios --only "${name}"${conditions} --seed ${seed} --seeds 1 --trace`;
   return `    seed ${seed}: ${message}\n    reproduce with: ${command}\n`;
 }
 

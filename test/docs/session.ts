@@ -32,7 +32,7 @@ export interface Shell {
   readonly strictness: string;
 }
 
-export const SHELLS: readonly Shell[] = [
+const KNOWN_SHELLS: readonly Shell[] = [
   { name: 'bash', isInstalled: true, run: (file) => ['bash', file], strictness: '' },
   {
     name: 'zsh',
@@ -43,6 +43,9 @@ export const SHELLS: readonly Shell[] = [
     strictness: 'PS1= PS2=; unsetopt prompt_sp; precmd() { [ $? = 0 ] || exit 1; }',
   },
 ];
+
+/** The variable selects one shell. */
+export const SHELLS = KNOWN_SHELLS.filter(({ name }) => name === (process.env['SURFSTORE_SHELL'] ?? name));
 
 /** The parts of the tree that the commands use. */
 const LINKED = [

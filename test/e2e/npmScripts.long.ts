@@ -19,7 +19,7 @@ describe('the npm scripts that run the build', function () {
     return tree.start(['-c', scripts[name] ?? expect.fail(name)], { script: 'sh', path });
   }
 
-  const INSTALLING = ['grade', 'chaos', 'student-kit', 'sim', 'explore', 'bench', 'kills', 'pretest'];
+  const INSTALLING = ['grade', 'chaos', 'student-kit', 'sim', 'explore', 'bench', 'pretest'];
 
   for (const name of INSTALLING)
     it(`${name} installs the packages in a fresh clone`, async () => {

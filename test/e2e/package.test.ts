@@ -52,14 +52,6 @@ describe('the package', () => {
     expect(unexpected).to.deep.equal([]);
   });
 
-  it('keeps the paths at which released versions had the simulator, the model checker and the checker of histories', async () => {
-    for (const main of ['sim/main.js', 'sim/scenariosMain.js', 'explore/main.js']) {
-      const help = execFileSync(process.execPath, [join(root, 'dist', 'src', main), '--help']);
-      expect(String(help), main).to.include('Usage:');
-    }
-    expect(await import(join(root, 'dist', 'src', 'verify', 'index.js'))).to.have.property('checkHistory');
-  });
-
   it('has types that compile without those of Node.js, however modules are resolved', () => {
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-types-'));
     try {

@@ -5,6 +5,9 @@ import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
+/** The contract: testers sleep exactly one second. */
+const CATCH_UP_MS = 1_000;
+
 describe('updatefile and the map', () => {
   let cluster: Cluster;
   let leader: number;
@@ -156,7 +159,7 @@ describe('when updatefile has replied', () => {
     await cluster.crash(id);
     expect(await cluster.update(leader, 'missed', 1)).to.equal(true);
     await cluster.restore(id);
-    await until('the version', async () => (await cluster.version(id, 'missed')) === 1, 1_000);
+    await until('the version', async () => (await cluster.version(id, 'missed')) === 1, CATCH_UP_MS);
   });
 });
 

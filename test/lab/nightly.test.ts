@@ -38,10 +38,10 @@ describe('.ci/nightly', () => {
       cpSync(join(root, path), join(cwd, path), { recursive: true });
     write('src/raft/core.ts');
     write('docs/a.md');
-    write('scripts/aptInstall.sh', '');
+    write('scripts/aptInstall.sh', 'touch .git/installed');
     write(
       'bin/npm',
-      '#!/bin/sh\necho "npm $*"\ncase "$*" in *vault*) exit 77 ;; *soak* | *tooz*) exit 1 ;; esac\n',
+      '#!/bin/sh\necho "npm $*"\ncase "$*" in *vault*) exit 77 ;; *random* | *tooz*) exit 1 ;; esac\n',
     );
     git('init');
     commit();
@@ -49,14 +49,12 @@ describe('.ci/nightly', () => {
   afterEach(stopEverything);
 
   for (const [path, steps] of Object.entries({
-    'README.md': 'manual',
-    'docs/teams/a guide.md': 'manual',
-    'docs/teams/kubernetes.md': 'manual kubernetes',
-    'python/surfstore/a.py': 'manual robustness-mutexes python-versions applications',
-    'chaos/grade/a.ts': 'manual grader-tests grade-matrix',
-    'src/backup/a.ts':
-      'backup-simulator manual backup-tests robustness-follow robustness-full kubernetes capacity',
-    'test/raft/a.test.ts': 'full-size mutations newer-nodes python-versions object-store',
+    'README.md': 'manual manual-in-zsh',
+    'docs/teams/a guide.md': 'manual manual-in-zsh',
+    'docs/teams/kubernetes.md': 'manual manual-in-zsh kubernetes',
+    'python/surfstore/a.py': 'manual robustness-programs python-versions applications',
+    'chaos/grade/a.ts': 'manual grader-tests grade-matrix tests-with-programs',
+    'test/raft/a.test.ts': 'limits mutations newer-nodes python-versions object-store',
   }))
     it(`selects ${steps} for ${path}, before and after its commit`, () => {
       write(path);
@@ -79,27 +77,49 @@ describe('.ci/nightly', () => {
       ['--since'],
       ['--only', '\n'],
       ['--only', 'manual,typo'],
-      ['--only', 'soak', '--since', 'HEAD'],
+      ['--only', 'manual', '--since', 'HEAD'],
+      ['servers', 'programs'],
       ['1', '2'],
     ])
       expect(nightly(...args), args.join(' ')).to.include({ status: 2, stdout: '' });
   });
 
   it('runs the chosen steps with the seed, and ends with what it left out, the times and the counts', () => {
-    const { status, stdout } = nightly('--only', 'simulator,etcd-tooz,etcd-vault,soak', '7');
+    const { status, stdout } = nightly('--only', 'simulator,etcd-tooz,etcd-vault,robustness-random', '7');
     expect(stdout).to.include('sim -- --seeds 300 --seed 7\n').and.not.include('npm run --silent bench');
     expect(stdout).to.match(/clean work tree\n[^]*left out: .* benchmark [^]*\d:\d\d {2}simulator \(/);
-    expect(stdout).to.match(/FAILED: soak\nFAILED: etcd-tooz\n1 skipped\n2 passed, 2 failed\n$/);
+    expect(stdout).to.match(
+      /FAILED: robustness-random\nFAILED: etcd-tooz\n(job .*\n){3}1 skipped\n2 passed, 2 failed\n$/,
+    );
     expect(status).to.equal(1);
   });
 
-  it('runs a simulator beside a step that otherwise runs alone, and waits for its result', () => {
-    const simulator = 'until [ -e .git/ran ]; do sleep 0.05; done; exit 1';
-    write('bin/npm', `#!/bin/sh\ncase "$*" in *ranges*) touch .git/ran ;; *sim*) ${simulator} ;; esac\n`);
-    expect(nightly('--only', 'simulator,large-ranges').stdout).to.match(
-      /FAILED: simulator\n2 passed, 1 failed\n$/,
-    );
+  it('gives each job its own verdict', () => {
+    const { stdout } = nightly('--only', 'simulator,robustness-random,kubernetes');
+    expect(stdout.match(/^job \w+: \w+/gm)).to.deep.equal([
+      'job deterministic: passed',
+      'job servers: FAILED',
+      'job programs: passed',
+    ]);
   });
+
+  it('has every step in one job', () => {
+    const steps = ['deterministic', 'servers', 'programs'].flatMap((job) => selected(job));
+    expect(steps).to.deep.equal(selected());
+  });
+
+  for (const [job, settings] of Object.entries({
+    deterministic: 'limits off, installing off',
+    servers: 'limits on, installing off',
+    programs: 'limits off, installing on',
+  }))
+    it(`runs the job ${job} with ${settings}`, () => {
+      write('bin/npm', '#!/bin/sh\necho "limits $SURFSTORE_TIME_LIMITS, installing $SURFSTORE_INSTALL"\n');
+      write('bin/dpkg-query', '#!/bin/sh\n');
+      write('bin/micromamba', '#!/bin/sh\ntouch .git/installed; exit 1\n');
+      expect([...new Set(nightly(job).stdout.match(/^limits o.*/gm))]).to.deep.equal([settings]);
+      expect(existsSync(join(cwd, '.git/installed'))).to.equal(job === 'programs');
+    });
 
   it('runs two steps at a time, and the next step only after one of them has ended', () => {
     const script = [
@@ -110,7 +130,7 @@ describe('.ci/nightly', () => {
       'echo ends >>.git/steps',
     ];
     write('bin/npm', script.join('\n'));
-    expect(nightly('--only', 'robustness,robustness-random,kubernetes,capacity').status).to.equal(0);
+    expect(nightly('--only', 'simulator,scenarios,explorer,mutations').status).to.equal(0);
     expect(readFileSync(join(cwd, '.git/steps'), 'utf8')).to.match(/^(begins\n){2}ends\n/);
   });
 
@@ -118,7 +138,7 @@ describe('.ci/nightly', () => {
     it(`stops a simulator and shows its output after ${signal} to the process group`, async () => {
       // Children get the signal first, so the simulator must not end together with its `sleep`.
       const simulator =
-        'trap "touch .git/stopped; exit" TERM; echo progress; touch .git/began; while [ -d .git ]; do sleep 0.05; done';
+        'trap "touch .git/stopped; exit" TERM HUP; echo progress; touch .git/began; while [ -d .git ]; do sleep 0.05; done';
       write('bin/npm', `#!/bin/sh\ncase "$*" in *sim*) ${simulator} ;; esac\n`);
       const { pid, stdout } = spawn('bash', ['.ci/nightly', '--only', 'simulator'], {
         cwd,
@@ -134,7 +154,7 @@ describe('.ci/nightly', () => {
   it('fails if mocha ends without a summary', () => {
     write('node_modules/.bin/mocha', '#!/bin/sh\n');
     expect(nightly('--only', 'manual').stdout).to.match(
-      /manual ended with status 0 and without a summary\n1 passed, 1 failed\n$/,
+      /manual ended with status 0 and without a summary\njob servers: FAILED .*\n1 passed, 1 failed\n$/,
     );
   });
 });

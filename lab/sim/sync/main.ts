@@ -96,7 +96,7 @@ async function runSeed(seed: number): Promise<SyncRunResult> {
 function report(seed: number, { violation }: SyncRunResult): void {
   if (violation === null) return;
   const { lastEvents, rule, message } = violation;
-  const again = `npm run sync-sim -- --seed ${seed} --seeds 1 --trace${flags.watch === true ? ' --watch' : ''}${flags.with === undefined ? '' : ` --with ${flags.with.join(' ')}`}`;
+  const again = `npm run check -- sync-sim --seed ${seed} --seeds 1 --trace${flags.watch === true ? ' --watch' : ''}${flags.with === undefined ? '' : ` --with ${flags.with.join(' ')}`}`;
   process.stdout.write(`${lastEvents.join('\n')}\nVIOLATION of "${rule}": ${message}\n`);
   process.stdout.write(`seed ${seed} failed; reproduce with: ${again}\n`);
 }

@@ -10,7 +10,7 @@ import { mistakes, ownCosts, rankingProblems, subjects } from './matrix.js';
 // assertion, whether the correct ones got the full score, and, without --quick, whether grave faults cost more than
 // minor ones. The part with network faults counts.
 //
-//   npm run grade-matrix -- [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [--seed N]
+//   npm run check -- grade-matrix [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [--seed N]
 //     [--mistakes N] [NAME...]
 //
 // With --quick, a broken server is checked only against the assertions that are expected to fail. --spin keeps N
