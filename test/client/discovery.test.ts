@@ -8,6 +8,7 @@ import type { Endpoint } from '../../src/wire/net/connections.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { closeServers, listen, until } from '../support/xmlrpcServer.js';
 import { clientErrorOf } from './cluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const NGINX =
   '<html>\r\n<head><title>403 Forbidden</title></head>\r\n<body>\r\n<center><h1>403 Forbidden</h1></center>\r\n</body>\r\n</html>';
@@ -48,6 +49,7 @@ async function found(...ports: readonly number[]): Promise<Record<number, number
 }
 
 describe('client: discovery', () => {
+  useIdleClock();
   let a: Stub, b: Stub, proxy: Stub;
   /** The ports of servers that are down. */
   let gone0 = 0;

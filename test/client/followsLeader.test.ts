@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { clientErrorOf, leading, no, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const fileMap: Reply = { value: new Map([['a', [2, ['h', 1, Buffer.from('b')]]]]) };
 let cluster: ScriptedCluster;
@@ -11,6 +12,7 @@ async function clusterOf(...scripts: Script[]): Promise<ScriptedCluster> {
 }
 
 describe('client: the leader', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('is asked first once it is known', async () => {

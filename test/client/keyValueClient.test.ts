@@ -11,6 +11,7 @@ import {
   type MessageReply,
   type MessageScript,
 } from './messageCluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const patient = { backoff: { minMs: 60_000, maxMs: 60_000 } };
 /** TypeScript does not accept an interface as a JSON value by itself. */
@@ -42,6 +43,7 @@ function requests(): string[] {
 }
 
 describe('client of keys: its messages', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('are those of the contract, with a request id for each write and a time', async () => {
@@ -163,6 +165,7 @@ describe('client of keys: its messages', () => {
 });
 
 describe('client of keys: its values', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('are whatever JSON can carry, also from another realm', async () => {
@@ -186,6 +189,7 @@ describe('client of keys: its values', () => {
 });
 
 describe('client of keys: the leader', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('is found by a redirection, at once, and asked first afterwards', async () => {
@@ -211,8 +215,9 @@ describe('client of keys: the leader', () => {
 
   it('is noLeader when none is found by the deadline', async () => {
     const client = (await clusterOf(failed('noLeader', 'notDone'), 'absent')).client(patient);
-    for (const operation of [client.get('k', { deadlineMs: 100 }), client.put('k', 1, { deadlineMs: 100 })])
-      expect(await clientErrorOf(operation)).to.include({ code: 'noLeader', outcome: 'notDone' });
+    const operations = [client.get('k', { deadlineMs: 100 }), client.put('k', 1, { deadlineMs: 100 })];
+    for (const error of await Promise.all(operations.map(clientErrorOf)))
+      expect(error).to.include({ code: 'noLeader', outcome: 'notDone' });
   });
 
   it('is looked for at the others when a connection is refused, or breaks, or no answer comes', async () => {
@@ -227,6 +232,7 @@ describe('client of keys: the leader', () => {
 });
 
 describe('client of keys: failures', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   const words = [
@@ -293,6 +299,7 @@ describe('client of keys: failures', () => {
 });
 
 describe('client of keys: pages instead of replies', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   for (const page of [404, 405, 413, 415]) {
@@ -363,6 +370,7 @@ describe('client of keys: pages instead of replies', () => {
 });
 
 describe('client of keys: limits', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('the deadline of a write that a server has is deadline with outcome unknown, of a read nothing was done', async () => {

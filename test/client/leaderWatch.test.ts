@@ -5,6 +5,7 @@ import { ConnectionPool } from '../../src/client/cluster/pool.js';
 import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { until } from '../support/xmlrpcServer.js';
 import { leading, ScriptedCluster, type Reply, type Script } from './cluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const no: Reply = { value: new Map([['hasQuorum', false]]) };
 const cutOff: Reply = {
@@ -37,6 +38,7 @@ async function answerAfter(questions: number): Promise<Attempt<string>> {
 }
 
 describe('client: a server that is silent', () => {
+  useIdleClock();
   afterEach(async () => {
     pool.close();
     await cluster.close();

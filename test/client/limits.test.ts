@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { SurfStoreClient, type ServerInfo } from '../../src/client/index.js';
 import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 /** A test that waits this long fails by its timeout. */
 const HOUR_MS = 3_600_000;
@@ -22,6 +23,7 @@ async function msOf(action: () => Promise<unknown>): Promise<number> {
 }
 
 describe('client: the deadline', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('is one for all attempts and pauses of an operation', async () => {
@@ -116,6 +118,7 @@ describe('client: the deadline', () => {
 });
 
 describe('client: a signal that is aborted', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('before the operation began ends it at once, not done', async () => {
@@ -195,6 +198,7 @@ describe('client: a signal that is aborted', () => {
 });
 
 describe('client: close', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('ends an update that waits at a server, with outcome unknown', async () => {
@@ -246,6 +250,7 @@ describe('client: close', () => {
 });
 
 describe('client: many operations at a time', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('may share one signal', async () => {
@@ -294,6 +299,7 @@ describe('client: many operations at a time', () => {
 });
 
 describe('client: the servers it is given', () => {
+  useIdleClock();
   const refused = (servers: unknown): string => {
     try {
       new SurfStoreClient({ servers: servers as ServerInfo[] }).close();

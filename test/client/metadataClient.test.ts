@@ -13,6 +13,7 @@ import {
 import { until } from '../../lab/cluster/waiting.js';
 import { clientErrorOf } from './cluster.js';
 import { MessageCluster, type MessageReply, type MessageScript } from './messageCluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const applied = (revision: number): MessageReply => ({ json: { applied: true, revision } });
 
@@ -34,6 +35,7 @@ function page(revision: number, more: boolean, ...changes: string[]): MessageRep
 }
 
 describe('the client for records, feeds and transactions', () => {
+  useIdleClock();
   let cluster: MessageCluster;
   let client: MetadataClient;
 

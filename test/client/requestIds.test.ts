@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const expired: Reply = { fault: 'sessionExpired' };
 const refused: Reply = { error: new XmlRpcFault(-32602, 'no') };
@@ -19,6 +20,7 @@ function requests(): string[] {
 }
 
 describe('client: the request id of an update', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   it('is the next number of a session that it has opened', async () => {
@@ -84,6 +86,7 @@ describe('client: the request id of an update', () => {
 });
 
 describe('client: a session that the service has forgotten', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   for (const fault of ['sessionExpired', 'staleRequest', 'requestReused'] as const) {
@@ -134,6 +137,7 @@ describe('client: a session that the service has forgotten', () => {
 });
 
 describe('client: opening a session', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   for (const [what, reply] of [
@@ -167,6 +171,7 @@ describe('client: opening a session', () => {
 });
 
 describe('client: servers of another implementation, which open no sessions', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   const refusals: readonly (readonly [string, Reply])[] = [

@@ -3,6 +3,7 @@ import { errorTable, type ErrorKind } from '../../src/protocol/errors.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { until } from '../support/xmlrpcServer.js';
 import { clientErrorOf, no, ScriptedCluster, yes, type Reply, type Script } from './cluster.js';
+import { useIdleClock } from '../support/idleClock.js';
 
 const emptyMap: Reply = { value: new Map() };
 let cluster: ScriptedCluster;
@@ -32,6 +33,7 @@ const certain = ofTheLog.filter((kind) => errorTable[kind].outcome === 'notDone'
 const uncertain = ofTheLog.filter((kind) => errorTable[kind].outcome === 'unknown');
 
 describe('client: the faults of the service', () => {
+  useIdleClock();
   it('leave an update undone for certain, or leave it open, as the contract says', () => {
     expect(certain).to.have.members([
       'notLeader',
@@ -59,6 +61,7 @@ function expectOneRequest(): void {
 }
 
 describe('client: an update', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   for (const kind of ofTheLog) {
@@ -139,6 +142,7 @@ describe('client: an update', () => {
 });
 
 describe('client: what is known of an update that has no answer by its deadline', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   const deadlineMs = 400;
@@ -206,6 +210,7 @@ describe('client: what is known of an update that has no answer by its deadline'
 });
 
 describe('client: a read', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   for (const kind of ofTheLog) {
@@ -237,6 +242,7 @@ describe('client: a read', () => {
 });
 
 describe('client: an operation that the service refuses', () => {
+  useIdleClock();
   afterEach(() => cluster.close());
 
   const refusal = new XmlRpcFault(-32602, 'filename must not be empty');

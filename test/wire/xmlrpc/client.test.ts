@@ -12,6 +12,7 @@ import {
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
 import { closeServers, listen, startServer, until } from '../../support/xmlrpcServer.js';
+import { useIdleClock } from '../../support/idleClock.js';
 
 const clients: XmlRpcClient[] = [];
 
@@ -48,6 +49,7 @@ const never: Dispatch = () => new Promise(() => undefined);
 const echo: Dispatch = (methodName, params) => [methodName, ...(params as XmlRpcValue[])];
 
 describe('XML-RPC client', () => {
+  useIdleClock();
   afterEach(async () => {
     for (const client of clients.splice(0)) client.close();
     for (const close of closers.splice(0)) close();
