@@ -6,13 +6,14 @@ export type Verdict =
   { readonly kind: 'passed' } | { readonly kind: 'failed' | 'broken'; readonly by: string };
 
 /** A mutant may wait or loop for ever. Its tests then fail by these limits, which the unchanged tree must meet. */
-const TEST_LIMIT_MS = 15_000;
+const TEST_LIMIT_MS = 60_000;
 const PROCESS_LIMIT_MS = 120_000;
 
 /** Without `.mocharc.json`, whose options for Node.js would cost a second process. */
 const MOCHA = [
   ...['--import', './test/support/loader.mjs', '--single-threaded-gc', 'node_modules/mocha/bin/mocha.js'],
-  ...['--no-config', '--require', './test/support/engine.ts', '--reporter', 'json-stream'],
+  ...['--no-config', '--reporter', 'json-stream'],
+  ...['--require', './test/support/engine.ts', '--require', './test/support/idleClock.ts'],
   ...['--timeout', String(TEST_LIMIT_MS), '--bail', '--exit', '--fail-zero'],
 ];
 

@@ -17,8 +17,7 @@ import { atCleanUp, cleanUp, sourceOf } from './savedServer.js';
 const hashOf = (text: string): string => keyOf(Buffer.from(text));
 const failureOf = (promise: Promise<unknown>): Promise<string> => promise.then(() => 'no failure', String);
 
-describe('a continuous backup', function () {
-  this.timeout(60_000);
+describe('a continuous backup', () => {
   let store: FollowedServer;
   const problems = async (): Promise<readonly string[]> =>
     (await checkRecording(store.directory, () => undefined)).problems;

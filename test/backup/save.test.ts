@@ -54,8 +54,7 @@ describe('saving a backup', () => {
     expect([await lostIn(first.file), await lostIn(second.file)]).to.deep.equal([[], []]);
   });
 
-  it('gives up on a frozen server in seconds if its timeout is short', async function () {
-    this.timeout(25_000);
+  it('gives up on a frozen server in seconds if its timeout is short', async () => {
     const frozen = await serving(() => undefined);
     expect(await rejection(saveBackup(sourceOf([frozen]), folder))).to.include({ kind: 'noLeader' });
   });

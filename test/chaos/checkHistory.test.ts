@@ -29,8 +29,7 @@ function run(
   return spawnSync(process.execPath, [...nodeFlags, main, ...args], { input, encoding: 'utf8' });
 }
 
-describe('check-history', function () {
-  this.timeout(60_000);
+describe('check-history', () => {
   after(stopEverything);
 
   it('exits with 0 for a linearizable history', () => {

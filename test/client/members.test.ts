@@ -84,8 +84,7 @@ function show(stubs: readonly Stub[], view: Partial<View>): void {
   for (const stub of stubs) stub.view = { ...stub.view, ...view };
 }
 
-describe('client: members', function () {
-  this.timeout(60_000);
+describe('client: members', () => {
   let a: Stub, b: Stub, c: Stub;
   let tracker: MemberTracker;
   let client: SurfStoreClient;

@@ -44,8 +44,7 @@ class Scene {
   }
 }
 
-describe('client: a leader at another address than its own list has', function () {
-  this.timeout(2 * PATIENCE_MS);
+describe('client: a leader at another address than its own list has', () => {
   let client: KeyValueClient;
   afterEach(async () => {
     client.close();

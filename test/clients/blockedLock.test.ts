@@ -1,13 +1,12 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { TcpProxy } from '../../lab/kit/processes/tcpProxy.js';
 import { MetadataClient } from '../../src/client/index.js';
 import { pythonDriver, typeScriptDriver } from './drivers.js';
 
 const VALUE_BYTES = 5_000;
 
-describe('a lock with 400 ordinary keys below its name', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('a lock with 400 ordinary keys below its name', () => {
   let proxy: TcpProxy;
   let downloaded = 0;
 

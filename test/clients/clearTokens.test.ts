@@ -36,8 +36,7 @@ class RemoteRoute extends TcpProxy {
   }
 }
 
-describe('a token without TLS', function () {
-  this.timeout(60_000);
+describe('a token without TLS', () => {
   const token = newToken();
   const routes: RemoteRoute[] = [];
   let address = '';

@@ -17,9 +17,7 @@ import { connect, type KeyEntry } from '../../src/client/index.js';
 import { addressOf, readClusterFile } from '../../src/config/clusterFile.js';
 import { addCases, python } from './pythonCases.js';
 
-describe('the Python client', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
-
+describe('the Python client', () => {
   describe('on a single server', () => {
     let cluster: Cluster;
     before(async () => (cluster = await Cluster.start(1, { inProcess: true })));

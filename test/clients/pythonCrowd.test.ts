@@ -2,8 +2,7 @@ import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/clus
 import { IS_FULL_SIZE } from '../support/fullSize.js';
 import { addCases } from './pythonCases.js';
 
-describe('the Python client with many locks', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('the Python client with many locks', () => {
   let cluster: Cluster;
   before(async () => (cluster = await Cluster.start(1, { startMs: LONG_TIMEOUT_MS })));
   after(stopEverything);

@@ -1,12 +1,6 @@
 // Each scenario runs with every pair of clients, so the two languages can neither behave nor store differently.
 import { expect } from 'chai';
-import {
-  Cluster,
-  LONG_TIMEOUT_MS,
-  slowElections,
-  stopEverything,
-  temporaryFile,
-} from '../../lab/cluster/cluster.js';
+import { Cluster, slowElections, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { isConflict, MetadataClient } from '../../src/client/index.js';
@@ -444,8 +438,7 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
   },
 };
 
-describe('the clients in TypeScript and Python', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('the clients in TypeScript and Python', () => {
   let cluster: Cluster;
   let admin: MetadataClient;
   let count = 0;

@@ -89,8 +89,7 @@ const fastScenarios: typeof scenarios = {
   },
 };
 
-describe('the clients on a slow line', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('the clients on a slow line', () => {
   let cluster: Cluster;
   let direct: Client;
   const drivers = new Map<string, Driver>();

@@ -50,8 +50,7 @@ const killedAt = [
 ];
 
 for (const commit of releasesWithData())
-  describe(`the data directories of ${commit}`, function () {
-    this.timeout(60_000);
+  describe(`the data directories of ${commit}`, () => {
     const reading = readingWithBudgets(commit);
     const { behind, heldLocks = [], tail, inMemory } = reading;
     let cluster: Cluster;
@@ -151,8 +150,7 @@ for (const commit of releasesWithData())
       });
   });
 
-describe('the data directories of 26f7e91, whose servers are killed while they bring them over', function () {
-  this.timeout(120_000);
+describe('the data directories of 26f7e91, whose servers are killed while they bring them over', () => {
   after(stopEverything);
 
   it('open with all that a client read', async () => {

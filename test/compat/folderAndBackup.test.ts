@@ -29,8 +29,7 @@ async function restore(...source: readonly string[]): Promise<Cluster> {
 }
 
 for (const release of releasesWithData('backup.tar.gz'))
-  describe(`the backup and the synced folder of ${release}`, function () {
-    this.timeout(120_000);
+  describe(`the backup and the synced folder of ${release}`, () => {
     after(stopEverything);
 
     it('restore to the same files, leases and binary keys, and sync only what changes afterwards', async () => {
@@ -63,8 +62,7 @@ for (const release of releasesWithData('backup.tar.gz'))
   });
 
 for (const release of releasesWithData('followed.tar.gz'))
-  describe(`the continuous backup of ${release}`, function () {
-    this.timeout(120_000);
+  describe(`the continuous backup of ${release}`, () => {
     const { files, present = [], past = [] } = readingOf(release);
     let followed: string;
     before(() => unpackData(release, (followed = temporaryFolder()), 'followed.tar.gz'));
@@ -94,8 +92,7 @@ for (const release of releasesWithData('followed.tar.gz'))
   });
 
 for (const release of releasesWithData('export.tar.gz'))
-  describe(`the export of ${release}`, function () {
-    this.timeout(120_000);
+  describe(`the export of ${release}`, () => {
     after(stopEverything);
 
     it('is imported, and its keys are written again byte for byte, from a cluster and from the backup', async () => {

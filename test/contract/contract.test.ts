@@ -11,9 +11,7 @@ import {
 } from './contract.js';
 import { contractOfProduct } from './product.js';
 
-describe('contract.txt', function () {
-  this.timeout(120_000);
-
+describe('contract.txt', () => {
   after(() => killPrograms());
 
   it('is what the product does', async () => {

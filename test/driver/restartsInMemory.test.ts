@@ -70,9 +70,7 @@ const crash = (...servers: MemoryServer[]): void => servers.forEach(({ process }
 const restore = (...servers: MemoryServer[]): void =>
   servers.forEach(({ process }) => process?.node.restore());
 
-describe('servers in memory', function () {
-  this.timeout(60_000);
-
+describe('servers in memory', () => {
   story(
     'keep a write that only a running follower has, although the stale follower could win',
     3,

@@ -4,8 +4,7 @@ import { newToken } from '../../lab/cluster/secrets.js';
 import { HistoryServer } from './historyServer.js';
 import { runScript, runScriptInProcess } from './shell.js';
 
-describe('a command that is printed as advice', function () {
-  this.timeout(180_000);
+describe('a command that is printed as advice', () => {
   const server = new HistoryServer();
 
   /** A script that runs the first command after these words, without a default cluster. */
@@ -130,8 +129,7 @@ describe('a command that is printed as advice', function () {
   });
 });
 
-describe('the monitoring of a cluster', function () {
-  this.timeout(180_000);
+describe('the monitoring of a cluster', () => {
   afterEach(stopEverything);
 
   it('needs no access to names or values', async () => {
@@ -169,8 +167,7 @@ describe('the monitoring of a cluster', function () {
   });
 });
 
-describe('a revert on a full block store', function () {
-  this.timeout(180_000);
+describe('a revert on a full block store', () => {
   afterEach(stopEverything);
 
   it('does not bring back a private file without its permissions', async () => {

@@ -2,15 +2,14 @@ import { execSync } from 'node:child_process';
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { command, FollowedCluster, succeeds } from './followedCluster.js';
 
 const ACCEPT = '--allow-hashes-without-blocks';
 
-describe('the commands that vouch for a backup', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('the commands that vouch for a backup', () => {
   let store: FollowedCluster;
   beforeEach(async () => (store = await FollowedCluster.start()));
   afterEach(stopEverything);

@@ -21,7 +21,6 @@ import { keyOf } from '../../src/protocol/blocks.js';
 import { command, FollowedCluster, succeeds } from './followedCluster.js';
 
 describe('a directory of backups', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
   let store: FollowedCluster;
 
   beforeEach(async () => (store = await FollowedCluster.start()));

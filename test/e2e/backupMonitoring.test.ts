@@ -6,8 +6,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import type { AllChangesPage } from '../../src/protocol/allChanges.js';
 import { command, FollowedCluster, succeeds } from './followedCluster.js';
 
-describe('the servers of a followed cluster', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('the servers of a followed cluster', () => {
   let store: FollowedCluster;
   afterEach(stopEverything);
 

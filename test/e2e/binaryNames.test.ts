@@ -14,8 +14,7 @@ import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { clientErrorOf } from '../client/cluster.js';
 import { runScriptInProcess } from './shell.js';
 
-describe('keys with binary names', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('keys with binary names', () => {
   const names = ['k/a', 'k/\udc80\0', 'k/é', 'k/\udcff'];
   let cluster: Cluster;
   let client: MetadataClient;

@@ -1,10 +1,9 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { putBlock, statusAt } from '../support/blockRequests.js';
 
-describe('a block in a durable cluster', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('a block in a durable cluster', () => {
   let cluster: Cluster;
 
   before(async () => {

@@ -6,8 +6,7 @@ import { MetadataClient } from '../../src/client/index.js';
 import { Gate } from '../support/gate.js';
 import { grant } from './etcdCalls.js';
 
-describe('a client whose writes have reached the limit of waiting calls', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('a client whose writes have reached the limit of waiting calls', () => {
   const WAITING_MAX = 5;
   after(stopEverything);
 

@@ -9,9 +9,7 @@ interface Change {
   readonly changed: boolean;
 }
 
-describe('the long poll for changes of files', function () {
-  this.timeout(60_000);
-
+describe('the long poll for changes of files', () => {
   let api: DescribedApi;
   let cluster: Cluster;
   let leader: number;

@@ -10,9 +10,7 @@ function check(...args: string[]): { status: number | null; stdout: string; stde
   return spawnSync('bash', [script, ...args], { encoding: 'utf8' });
 }
 
-describe('npm run check', function () {
-  this.timeout(120_000);
-
+describe('npm run check', () => {
   it('lists the checks', () => {
     const { status, stdout } = check();
     expect(status).to.equal(0);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { timeLimit } from '../../lab/cluster/waiting.js';
 import { Connection } from '../../src/client/cluster/connection.js';
 import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
@@ -30,8 +30,7 @@ async function failureMs(listener: RequestListener, attemptMs?: number): Promise
   return performance.now() - startedAt;
 }
 
-describe('default deadlines that follow progress', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('default deadlines that follow progress', () => {
   let cluster: Cluster;
   let leader: number;
 

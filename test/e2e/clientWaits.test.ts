@@ -15,8 +15,7 @@ async function drain(items: AsyncIterable<unknown>) {
 
 const HOUR_MS = 3_600_000;
 
-describe('the waits of the client of connect()', function () {
-  this.timeout(120_000);
+describe('the waits of the client of connect()', () => {
   let direct: Client;
   let gate: Gate;
   let client: Client;

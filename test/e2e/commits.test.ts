@@ -12,7 +12,7 @@ const HISTORIES = Number(process.env['HISTORIES'] ?? 12);
 type State = Record<string, string>;
 
 describe('the undo of a commit', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS + 5_000 * HISTORIES);
+  this.timeout(this.timeout() + 5_000 * HISTORIES);
   const operator = newToken();
   const limited = newToken();
   let cluster: Cluster;

@@ -20,8 +20,7 @@ async function all<Item>(items: AsyncIterable<Item>) {
   return found;
 }
 
-describe('the client of connect(), with a limited token', function () {
-  this.timeout(90_000);
+describe('the client of connect(), with a limited token', () => {
   const server = new HistoryServer();
   const open = () => connect(`localhost:${server.port}`, { token: server.env['SURFSTORE_TOKEN'] });
   let client: Client;

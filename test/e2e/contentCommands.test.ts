@@ -12,9 +12,7 @@ import { keyOf } from '../../src/protocol/blocks.js';
 import { messageOf } from '../../src/util/errors.js';
 import { runScript, runScriptInProcess } from './shell.js';
 
-describe('put, cat and rm, with the address of one server as the default cluster', function () {
-  this.timeout(60_000);
-
+describe('put, cat and rm, with the address of one server as the default cluster', () => {
   let cluster: Cluster;
   let folder: string;
   let session: Session<SurfStoreClient>;

@@ -160,7 +160,6 @@ function startClock(): () => number {
 }
 
 describe('without a majority, a call that takes a deadline', function () {
-  this.timeout(LONG_TIMEOUT_MS);
   afterEach(stopEverything);
 
   it('is in this table, if it is a method of the etcd API', () => {
@@ -203,7 +202,6 @@ describe('without a majority, a call that takes a deadline', function () {
 });
 
 describe('the deadline of an upload', function () {
-  this.timeout(LONG_TIMEOUT_MS);
   after(stopEverything);
 
   it('does not count the time in which the body arrives', async () => {

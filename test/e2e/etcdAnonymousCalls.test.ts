@@ -10,8 +10,7 @@ import { frameOf, outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
 const MIB = 1024 * 1024;
 
-describe('gRPC calls without a token', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('gRPC calls without a token', () => {
   const token = newToken();
   const key = btoa('key');
   let server: Program;

@@ -24,8 +24,7 @@ function headersOf(stream: number, method: string): Buffer {
   return frame(HEADERS, END_HEADERS, stream, Buffer.from(fields, 'latin1'));
 }
 
-describe('a call of the etcd API', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('a call of the etcd API', () => {
   let cluster: Cluster;
   let client: GrpcClient;
 

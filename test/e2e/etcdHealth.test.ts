@@ -12,8 +12,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { GrpcClient } from '../../lab/etcd/rawClient.js';
 import { put } from './etcdCalls.js';
 
-describe('the state of a server, in the etcd API', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('the state of a server, in the etcd API', () => {
   const STATE_BYTES_MAX = 1024 * 1024;
   const SERVING = 1;
   const NOT_SERVING = 2;

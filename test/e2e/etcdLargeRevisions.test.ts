@@ -7,8 +7,7 @@ import { below, countOf, eventRevisionsOf, progressOf, put, watch } from './etcd
 
 const COMPACTED = '11 etcdserver: mvcc: required revision has been compacted';
 
-describe('the revisions of the etcd API', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('the revisions of the etcd API', () => {
   let cluster: Cluster;
   let client: GrpcClient;
 

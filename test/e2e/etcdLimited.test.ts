@@ -85,8 +85,7 @@ const withoutKeys: Requests<string> = {
   'Maintenance/Status': () => [{}],
 };
 
-describe('a token that is limited to app-a/, in the etcd API', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('a token that is limited to app-a/, in the etcd API', () => {
   let cluster: Cluster;
   let leader: number;
   let admin: RawClient;

@@ -5,8 +5,7 @@ import type { Message } from '../../lab/etcd/messages.js';
 import { type Call, GrpcClient } from '../../lab/etcd/rawClient.js';
 import { below, countOf, grant, put } from './etcdCalls.js';
 
-describe('a repeated call for a lock or an election of etcd', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('a repeated call for a lock or an election of etcd', () => {
   let cluster: Cluster;
   let follower: number;
   let atLeader: GrpcClient;

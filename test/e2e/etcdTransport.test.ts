@@ -25,8 +25,7 @@ import { parseTokens } from '../../src/config/tokensFile.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
 import { framed, frameOf, outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 
-describe('the transports of the etcd API', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('the transports of the etcd API', () => {
   const key = btoa('app/key');
   let cluster: Cluster;
   let grpc: RawGrpc;

@@ -19,8 +19,7 @@ const PLANTED = ['app-b/planted-name', 'app-b/planted-too', 'app-a'];
 const INSIDE = ['app-a/x', 'app-a/../app-b/x', 'app-a/..%2Fapp-b%2Fx'];
 const OUTSIDE = [...PLANTED, 'app-b/new', 'app-b/../app-a/x', 'app-a%2Fx', 'APP-A/x', '/app-a/x'];
 
-describe('a token that is limited to app-a/', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('a token that is limited to app-a/', () => {
   let cluster: Cluster;
   let leader: number;
   let everyCall: string[];

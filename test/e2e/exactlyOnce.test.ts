@@ -3,9 +3,7 @@ import { KeyValueClient, SurfStoreClient, type ServerInfo } from '../../src/clie
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { crashLeadersUnder } from '../support/crashingLeaders.js';
 
-describe('our clients while leaders crash under them', function () {
-  this.timeout(90_000);
-
+describe('our clients while leaders crash under them', () => {
   let cluster: Cluster;
 
   before(async () => {

@@ -4,8 +4,7 @@ import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/clus
 import { until } from '../../lab/cluster/waiting.js';
 import { health } from '../support/health.js';
 
-describe('a server whose memory for uploads is exhausted', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('a server whose memory for uploads is exhausted', () => {
   const uploads: Socket[] = [];
 
   after(async () => {

@@ -28,7 +28,6 @@ const saved = (text: string | Buffer) => temporaryFile('keys.jsonl', text);
 const A = lines({ key: 'a', value: '1' });
 
 describe(`kv export, kv import and diff (seed ${SEED})`, function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
   let client: MetadataClient;
 

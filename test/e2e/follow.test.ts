@@ -16,8 +16,7 @@ import { connect, MetadataClient } from '../../src/client/index.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { runScriptInProcess } from './shell.js';
 
-describe('backup follow', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('backup follow', () => {
   const tokens = { admin: newToken(), ci: newToken(), ann: newToken() };
   let cluster: Cluster;
   let admin: MetadataClient;

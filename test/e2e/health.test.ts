@@ -5,8 +5,7 @@ import { freePorts } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
-describe('surfstore health', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('surfstore health', () => {
   after(stopEverything);
   endProgramsWithTheirTest();
 

@@ -16,8 +16,7 @@ import type { Records, ChangePage } from '../../src/protocol/records.js';
 import { plain, toXmlRpc, type Json } from '../compat/release.js';
 import { runScriptInProcess } from './shell.js';
 
-describe('history, leases and plain bytes on a follower of a new durable cluster', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('history, leases and plain bytes on a follower of a new durable cluster', () => {
   let api: DescribedApi;
   let cluster: Cluster;
   let follower: number;

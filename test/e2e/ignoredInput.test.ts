@@ -1,9 +1,8 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { toXmlRpc } from '../compat/release.js';
 
-describe('a request that the server cannot carry out as it was sent', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('a request that the server cannot carry out as it was sent', () => {
   let cluster: Cluster;
 
   before(async () => ({ cluster } = await Cluster.startWithLeader(1)));

@@ -7,7 +7,6 @@ import { expect } from 'chai';
 import {
   atEnd,
   Cluster,
-  LONG_TIMEOUT_MS,
   stopEverything,
   temporaryFile,
   writeClusterFile,
@@ -46,8 +45,7 @@ interface Attempt {
   readonly forward: (token?: string) => Promise<IncomingMessage>;
 }
 
-describe('an import or a revert that ends early', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('an import or a revert that ends early', () => {
   let cluster: Cluster;
 
   async function run(...args: string[]) {

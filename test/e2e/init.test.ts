@@ -14,8 +14,7 @@ async function init(
   return `${await program.closed} ${program.stdout}${program.stderr}`;
 }
 
-describe('surfstore init', function () {
-  this.timeout(120_000);
+describe('surfstore init', () => {
   afterEach(stopEverything);
 
   const joining = { durable: true, flags: [...quickElections, '--join'] };

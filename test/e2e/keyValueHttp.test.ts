@@ -4,9 +4,7 @@ import { ask, DescribedApi, type ApiAnswer, type ApiRequest } from '../support/d
 import { send } from '../support/http.js';
 import { until } from '../../lab/cluster/waiting.js';
 
-describe('the key/value service over HTTP, as docs/openapi.yaml describes it', function () {
-  this.timeout(60_000);
-
+describe('the key/value service over HTTP, as docs/openapi.yaml describes it', () => {
   let api: DescribedApi;
   let cluster: Cluster;
   let leader: number;

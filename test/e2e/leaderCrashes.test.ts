@@ -7,7 +7,7 @@ import { timed, until } from '../../lab/cluster/waiting.js';
 const crashes = process.env['SURFSTORE_LONG'] === undefined ? 10 : 30;
 
 describe('leaders crashed one after another, each restored once it has been replaced', function () {
-  this.timeout(crashes * (ELECTION_MS + 2_000));
+  this.timeout(this.timeout() + crashes * ELECTION_MS);
 
   after(stopEverything);
 

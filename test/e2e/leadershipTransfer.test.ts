@@ -9,8 +9,7 @@ import { callSurfstore } from '../../lab/cluster/inProcess.js';
  * A leadership transfer has a time limit, which a busy machine can miss. So these tests wait for one that succeeds, and
  * what takes how long is left to the tests with a simulated clock.
  */
-describe('leadership transfer between real servers', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('leadership transfer between real servers', () => {
   let cluster: Cluster;
   let client: SurfStoreClient;
 

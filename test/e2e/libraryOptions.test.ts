@@ -31,8 +31,7 @@ async function warningsOf(action: () => unknown): Promise<string[]> {
   return messages;
 }
 
-describe("the library's options", function () {
-  this.timeout(30_000);
+describe("the library's options", () => {
   let cluster: Cluster;
   let keys: KeyValueClient;
   let client: MetadataClient;

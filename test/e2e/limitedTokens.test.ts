@@ -13,8 +13,7 @@ import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { runScript, runScriptInProcess } from './shell.js';
 
-describe('commands with a token that is limited to a prefix', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('commands with a token that is limited to a prefix', () => {
   const peer = newToken();
   const laptop = newToken();
   const desktop = newToken();

@@ -26,8 +26,6 @@ const stateOf = (pid: number): string =>
 const hasEnded = (pid: number): boolean => ['', 'Z'].includes(stateOf(pid));
 
 describe('surfstore lock', function () {
-  this.timeout(60_000);
-
   let cluster: Cluster;
   let tests = 0;
   before(async () => ({ cluster } = await Cluster.startWithLeader(1, { flags: quickElections })));

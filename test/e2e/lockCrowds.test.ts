@@ -1,6 +1,6 @@
 import { getEventListeners, once } from 'node:events';
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import {
   ClientError,
@@ -31,8 +31,7 @@ function errorOf(call: Promise<unknown>): Promise<unknown> {
   );
 }
 
-describe('the locks of a client with many tasks', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('the locks of a client with many tasks', () => {
   let port = 0;
   let observer: MetadataClient;
   let gate: Gate;

@@ -8,7 +8,6 @@ import { lastReleaseMain } from '../../lab/robustness/faults/upgrade.js';
 import { isConflict, MetadataClient } from '../../src/client/index.js';
 
 describe('a lock beside the locks of other programs', function () {
-  this.timeout(60_000);
   const ttlMs = 60_000;
   let cluster: Cluster;
   let client: MetadataClient;

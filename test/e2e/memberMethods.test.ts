@@ -41,8 +41,7 @@ const transient: readonly number[] = (
   ['notLeader', 'steppedDown', 'superseded', 'notHandedOver'] as const
 ).map((kind) => errorTable[kind].code);
 
-describe('membership changes through XML-RPC', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('membership changes through XML-RPC', () => {
   let folder: string;
   /** The ports of servers 0, 1 and 2, and the one to which server 1 moves. */
   let free: number[];

@@ -18,9 +18,7 @@ import { MetadataClient, SurfStoreClient, type ClusterMembers } from '../../src/
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
-describe('surfstore member, while clients that know only server 0 are running', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
-
+describe('surfstore member, while clients that know only server 0 are running', () => {
   let ports: number[];
   /** The operator's cluster file, and the file of the first server, which the clients keep. */
   let config: string, first: string;

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 
-describe('the first transaction of a new cluster', function () {
-  this.timeout(60_000);
+describe('the first transaction of a new cluster', () => {
   afterEach(stopEverything);
 
   for (const durable of [false, true])

@@ -4,9 +4,7 @@ import { expect } from 'chai';
 import { satisfies } from 'semver';
 import { root, surfstore, type Program } from '../../lab/cluster/program.js';
 
-describe('the versions of Node.js', function () {
-  this.timeout(30_000);
-
+describe('the versions of Node.js', () => {
   const { engines } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     readonly engines: { readonly node: string };
   };

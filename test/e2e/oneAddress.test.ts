@@ -13,9 +13,7 @@ import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 
-describe('commands through a port that is forwarded to a follower', function () {
-  this.timeout(120_000);
-
+describe('commands through a port that is forwarded to a follower', () => {
   let cluster: Cluster;
   let follower: number;
   let env: Record<string, string>;
@@ -76,8 +74,7 @@ describe('commands through a port that is forwarded to a follower', function () 
   });
 });
 
-describe('a follower that forwards an update', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('a follower that forwards an update', () => {
   after(stopEverything);
 
   it("passes on the leader's reason for refusing it", async () => {

@@ -6,8 +6,7 @@ import { ADVICE_CASES } from './adviceCases.js';
 import { startCluster } from './adviceClusters.js';
 import { runScriptInProcess } from './shell.js';
 
-describe('advice that is pasted into a shell whose default cluster is another', function () {
-  this.timeout(120_000);
+describe('advice that is pasted into a shell whose default cluster is another', () => {
   let named: Cluster;
   let other: Cluster;
   let namedClient: MetadataClient;

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { HistoryServer } from './historyServer.js';
 
-describe('a prefix without its slash', function () {
-  this.timeout(120_000);
+describe('a prefix without its slash', () => {
   const server = new HistoryServer();
   const stored = (): Promise<unknown[]> => server.values('app/shop/db', 'app/shop-admin/password');
 

@@ -6,8 +6,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { HistoryServer } from './historyServer.js';
 import { runScript } from './shell.js';
 
-describe('a command that would lose, change or reveal something', function () {
-  this.timeout(120_000);
+describe('a command that would lose, change or reveal something', () => {
   const server = new HistoryServer();
   const timeOfLast = (name: string) =>
     until(

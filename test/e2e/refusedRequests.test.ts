@@ -3,8 +3,7 @@ import { exchangeRaw } from '../support/xmlrpcServer.js';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
-describe('requests that a server must not execute', function () {
-  this.timeout(120_000);
+describe('requests that a server must not execute', () => {
   let cluster: Cluster;
 
   before(async () => {

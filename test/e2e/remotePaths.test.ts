@@ -2,8 +2,7 @@ import { readdirSync } from 'node:fs';
 import { expect } from 'chai';
 import { HistoryServer } from './historyServer.js';
 
-describe('a place on another machine that is given as a path', function () {
-  this.timeout(120_000);
+describe('a place on another machine that is given as a path', () => {
   const server = new HistoryServer();
 
   async function expectRefusal(script: string): Promise<void> {

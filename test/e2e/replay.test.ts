@@ -1,8 +1,7 @@
 import { expect } from 'chai';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 
-describe('a single durable server that is asked while it replays a long log', function () {
-  this.timeout(120_000);
+describe('a single durable server that is asked while it replays a long log', () => {
   after(stopEverything);
 
   it('has every acknowledged write in its local reads, and keeps the limit of its state', async () => {

@@ -27,8 +27,7 @@ function reads(): Promise<string[]> {
   return Promise.all(cluster.ids.map(read));
 }
 
-describe('a cluster in memory whose majority is killed and restarted', function () {
-  this.timeout(60_000);
+describe('a cluster in memory whose majority is killed and restarted', () => {
   afterEach(stopEverything);
 
   for (const role of ['leader', 'follower'])
@@ -88,8 +87,7 @@ describe('a cluster in memory whose majority is killed and restarted', function 
   });
 });
 
-describe('empty data directories', function () {
-  this.timeout(60_000);
+describe('empty data directories', () => {
   afterEach(stopEverything);
 
   /** Waits until the server says whom it waits for. It logs that after many election timeouts. */

@@ -2,8 +2,7 @@ import { expect } from 'chai';
 import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { runScript } from './shell.js';
 
-describe('blocks gc right after a deletion', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('blocks gc right after a deletion', () => {
   let cluster: Cluster;
   const run = (script: string) => runScript(script, { env: { SURFSTORE_CLUSTER: cluster.configFile } });
 

@@ -6,8 +6,7 @@ import { writeClusterFile } from '../../lab/cluster/cluster.js';
 import { describeTree } from '../../lab/robustness/scripts/rescue.js';
 import { HistoryServer } from './historyServer.js';
 
-describe('revert and undelete', function () {
-  this.timeout(120_000);
+describe('revert and undelete', () => {
   const server = new HistoryServer();
   const tree = (): string[] => describeTree(server.folder);
   const syncOf = (prefix: string): string => `surfstore sync . --tree --prefix app/${prefix}/ >/dev/null`;

@@ -14,9 +14,7 @@ import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
 import type { ChangePage, KeyRecord, Records } from '../../src/protocol/records.js';
 
-describe('revisions on a cluster', function () {
-  this.timeout(60_000);
-
+describe('revisions on a cluster', () => {
   let api: DescribedApi;
   let cluster: Cluster;
   let leader: number;

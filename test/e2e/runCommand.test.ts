@@ -17,8 +17,7 @@ import { MetadataClient, type Step } from '../../src/client/index.js';
 const ODD = `it's "$HOME" \`touch pwned\` $(touch pwned)\\\r\n日本語 ✓\n`;
 const QUICK = ['--settle', '100ms'];
 
-describe('programs that get keys', function () {
-  this.timeout(LONG_TIMEOUT_MS);
+describe('programs that get keys', () => {
   const operator = newToken();
   const limited = newToken();
   let cluster: Cluster;

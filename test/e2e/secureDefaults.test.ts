@@ -55,8 +55,7 @@ async function setUp(size: number) {
   return { directory, folder: join(directory, 'servers'), ports, env };
 }
 
-describe('the defaults of a server', function () {
-  this.timeout(4 * LONG_TIMEOUT_MS);
+describe('the defaults of a server', () => {
   afterEach(stopEverything);
 
   it('need tokens where other machines can reach durable data, and say how to do without', async () => {
@@ -192,8 +191,7 @@ describe('the defaults of a server', function () {
   });
 });
 
-describe('surfstore setup', function () {
-  this.timeout(4 * LONG_TIMEOUT_MS);
+describe('surfstore setup', () => {
   afterEach(stopEverything);
 
   it("writes private files, keeps the administrator's secrets out of the servers' folder, and overwrites nothing", async () => {

@@ -7,8 +7,7 @@ import { MetadataClient } from '../../src/client/index.js';
 
 const saved = (text: string) => temporaryFile('settings', text);
 
-describe('kv import and diff with settings and prefixes', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('kv import and diff with settings and prefixes', () => {
   const operator = newToken();
   const limited = newToken();
   const yaml = ['--format', 'yaml', '--prefix', 'app/'];

@@ -1,12 +1,11 @@
 import { expect } from 'chai';
 import { readdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
-describe('a mistake with the folder of setup', function () {
-  this.timeout(4 * LONG_TIMEOUT_MS);
+describe('a mistake with the folder of setup', () => {
   let cwd: string;
   beforeEach(() => (cwd = temporaryFolder()));
   afterEach(stopEverything);

@@ -6,8 +6,7 @@ import { runScript } from './shell.js';
 
 const WARNING = 'another cluster uses the same prefix';
 
-describe('the prefix of an object store', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('the prefix of an object store', () => {
   let s3: FakeS3;
 
   beforeEach(async () => (s3 = await FakeS3.start()));

@@ -2,13 +2,7 @@ import { expect } from 'chai';
 import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  Cluster,
-  LONG_TIMEOUT_MS,
-  slowElections,
-  stopEverything,
-  temporaryFolder,
-} from '../../lab/cluster/cluster.js';
+import { Cluster, slowElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { type Client, connect } from '../../src/client/index.js';
 import { concurrently, slowLine } from '../clients/slowLine.js';
 import { runScript } from './shell.js';
@@ -17,8 +11,7 @@ const RATE = 100_000;
 /** Takes longer than the default timeout of 10 s. */
 const VALUE = 'x'.repeat(13 * RATE);
 
-describe('commands on a slow line', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('commands on a slow line', () => {
   let cluster: Cluster;
   let direct: Client;
   let folder: string;

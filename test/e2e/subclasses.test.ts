@@ -61,8 +61,7 @@ for (const [build, folder, load] of [
   ['ES module', 'dist/src', (path: string): Promise<unknown> => import(path)],
   ['CommonJS', 'dist/cjs', createRequire(import.meta.url)],
 ] as const)
-  describe(`the classes of the ${build} build`, function () {
-    this.timeout(60_000);
+  describe(`the classes of the ${build} build`, () => {
     const pathOf = (entry: string, extension: string): string => join(root, folder, entry + extension);
     let library: typeof Library;
     let addresses: readonly string[];

@@ -1,17 +1,10 @@
 import { expect } from 'chai';
-import {
-  Cluster,
-  LONG_TIMEOUT_MS,
-  stopEverything,
-  temporaryFile,
-  temporaryFolder,
-} from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { lastReleaseMain } from '../../lab/robustness/faults/upgrade.js';
 import { runScriptInProcess } from './shell.js';
 
-describe('sync --prefix and the ignore files above the prefix', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('sync --prefix and the ignore files above the prefix', () => {
   const tokens = { all: newToken(), limited: newToken(), partial: newToken() };
   const SYNC = 'surfstore sync . --prefix teams/shop/';
   let cwd: string;

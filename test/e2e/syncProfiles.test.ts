@@ -8,8 +8,7 @@ import { isTombstone } from '../../src/protocol/hashLists.js';
 import { isAttributesEntry } from '../../src/protocol/treeNames.js';
 import { runScriptInProcess } from './shell.js';
 
-describe('sync without --tree or --flat', function () {
-  this.timeout(60_000);
+describe('sync without --tree or --flat', () => {
   let client: SurfStoreClient;
   let cwd: string;
   let env: Record<string, string>;

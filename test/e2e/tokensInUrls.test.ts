@@ -1,16 +1,10 @@
 import { expect } from 'chai';
 import { redactUrls } from '../../src/wire/net/credentials.js';
-import {
-  LONG_TIMEOUT_MS,
-  stopEverything,
-  temporaryFile,
-  temporaryFolder,
-} from '../../lab/cluster/cluster.js';
+import { stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
 
-describe('a token in a URL', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
+describe('a token in a URL', () => {
   after(stopEverything);
 
   it('is hidden, and the rest of a message is not', () => {

@@ -4,8 +4,7 @@ import { serverTime } from '../../lab/robustness/scripts/treeReverts.js';
 import type { Burst } from '../../src/client/index.js';
 import { HistoryServer } from './historyServer.js';
 
-describe('undoing a mistake', function () {
-  this.timeout(180_000);
+describe('undoing a mistake', () => {
   const syncOf = (prefix: string, folder = '.') =>
     `surfstore sync ${folder} --tree --prefix app/${prefix}/ >/dev/null`;
 

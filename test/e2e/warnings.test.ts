@@ -6,8 +6,7 @@ import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
-describe('warnings about a cluster file that works', function () {
-  this.timeout(3 * LONG_TIMEOUT_MS);
+describe('warnings about a cluster file that works', () => {
   after(stopEverything);
 
   it('name a line that was ignored, in the log of the server and on stderr of a command', async () => {

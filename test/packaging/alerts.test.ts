@@ -8,7 +8,6 @@ import { root } from '../../lab/cluster/program.js';
 import { Scrape } from '../server/metrics/scrape.js';
 
 describe('the alert rules', function () {
-  this.timeout(2 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
   it('name only metrics that a server has', async () => {

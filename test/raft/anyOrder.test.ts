@@ -23,7 +23,7 @@ function live(seed: number): void {
 }
 
 describe('cores on a network that keeps no order, loses and repeats', function () {
-  this.timeout(60_000 + runs * 1000);
+  this.timeout(this.timeout() + runs * 1000);
 
   it(`t1 t4 t5 t6 t27 stay safe, and agree once it calms down (${runs} seeds from ${firstSeed} on)`, () => {
     for (let seed = firstSeed; seed < firstSeed + runs; seed += 1) {

@@ -48,7 +48,7 @@ function model(versions: readonly Version[], to: number, by: string, deleteNewer
 }
 
 describe(`revert --by, against a model (SEED=${SEED})`, function () {
-  this.timeout(2 * LONG_TIMEOUT_MS + 1_000 * HISTORIES);
+  this.timeout(this.timeout() + 1_000 * HISTORIES);
   const clients = new Map<string, Client>();
   const revokers = new Map<string, MetadataClient>();
   let admin: MetadataClient;

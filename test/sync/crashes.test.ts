@@ -22,7 +22,7 @@ describe('a client that is killed', () => {
       expect((await world.sync('a')).operations, where).to.deep.equal([]);
     }
     expect(step, 'steps').to.be.within(200, STEPS_MAX - 1);
-  }).timeout(120_000);
+  });
 
   it('at its very first sync, and in the one after that, starts again where it was', async () => {
     for (let step = 1; step < STEPS_MAX; step += 7) {
@@ -61,7 +61,7 @@ describe('a client that is killed', () => {
       if (last === undefined) break;
     }
     expect(step, 'steps').to.be.within(50, STEPS_MAX - 1);
-  }).timeout(120_000);
+  });
 
   it('while it deletes a file does not delete it in the store, if it was restored elsewhere meanwhile', async () => {
     const files = { restored: 'the only version', other: 'stays' };
@@ -81,5 +81,5 @@ describe('a client that is killed', () => {
       if (last === undefined) break;
     }
     expect(step, 'steps').to.be.within(20, STEPS_MAX - 1);
-  }).timeout(120_000);
+  });
 });

@@ -22,9 +22,7 @@ async function verdictOf(model: Partial<ClusterModel>): Promise<{ rule: string |
   return verdicts[0] ?? { rule: undefined, depth: 0 };
 }
 
-describe('model checker: the search', function () {
-  this.timeout(120_000);
-
+describe('model checker: the search', () => {
   const write = { start: 'leader', entries: 1 } as const;
 
   it('exhausts a write with a crash, the same by copying as by replay', async () => {

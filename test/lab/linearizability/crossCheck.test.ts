@@ -43,9 +43,7 @@ function unshown(operation: FileOperation): FileOperation[] {
   return [{ ...operation, invokedAt: -1e6, returnedAt: null, outcome: { status: 'unknown' } }];
 }
 
-describe('the checkers against each other', function () {
-  this.timeout(60_000);
-
+describe('the checkers against each other', () => {
   it('the file checker and the general search always agree', () => {
     const verdicts = { good: 0, bad: 0 };
     fc.assert(

@@ -18,9 +18,7 @@ function rejected(...history: KeyOperation[]): void {
   expect(checkKeyValues(history).ok).to.equal(false);
 }
 
-describe('histories of keys', function () {
-  this.timeout(60_000);
-
+describe('histories of keys', () => {
   it('a get sees the last put', () => {
     accepted(get([0, 1], 'k', undefined), put([2, 3], 'k', ['x']), get([4, 5], 'k', ['x']));
     rejected(put([2, 3], 'k', ['x']), get([4, 5], 'k', undefined));

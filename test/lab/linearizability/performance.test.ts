@@ -72,9 +72,7 @@ function measured<T>(what: string, work: () => T): T {
   return result;
 }
 
-describe('the checkers on long histories', function () {
-  this.timeout(60_000);
-
+describe('the checkers on long histories', () => {
   for (const load of [
     { operations: 50_000, files: 20, clients: 10 },
     { operations: 20_000, files: 200, clients: 50 },

@@ -157,9 +157,7 @@ const plants: Record<string, Plant> = {
   },
 };
 
-describe('the file checker on generated histories', function () {
-  this.timeout(60_000);
-
+describe('the file checker on generated histories', () => {
   it('accepts every history of a linearizable file map, with overlap and unknown outcomes', () => {
     fc.assert(
       fc.property(fc.boolean(), fc.array(fileStep(), { maxLength: 200, size: 'max' }), (isUnique, steps) => {

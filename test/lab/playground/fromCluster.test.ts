@@ -216,8 +216,7 @@ describe('a running cluster that is imported into the Raft page', () => {
     expect((await readLink(other)).start).to.deep.equal(mixed);
   });
 
-  it('breaks no property, whenever the servers were queried and whatever the user does afterwards', function () {
-    this.timeout(60_000);
+  it('breaks no property, whenever the servers were queried and whatever the user does afterwards', () => {
     const moments = fc.array(fc.nat(EVENTS_MAX), { minLength: 5, maxLength: 5 });
     fc.assert(
       fc.property(

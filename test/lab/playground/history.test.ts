@@ -4,8 +4,7 @@ import { History } from '../../../lab/playground/model/history.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 
 describe('the history of a world', () => {
-  it('is the same whatever positions were visited, and breaks no property of the paper', function () {
-    this.timeout(60_000);
+  it('is the same whatever positions were visited, and breaks no property of the paper', () => {
     fc.assert(
       fc.property(
         setups,

@@ -6,9 +6,7 @@ import { recordingOf } from '../../../lab/playground/model/replayed.js';
 import { healthOf } from '../../../lab/playground/model/health.js';
 import { emptyRecord, failingRecord, longRecord, passingRecord } from '../../chaos/support/sampleRecords.js';
 
-describe('a run of the chaos monkey on the Raft page', function () {
-  this.timeout(60_000);
-
+describe('a run of the chaos monkey on the Raft page', () => {
   /** The picture of a run at a moment. */
   function at(recording: Recording, ms: number): Recording['world'] {
     recording.seek(recording.positionAt(ms));

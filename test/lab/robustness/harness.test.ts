@@ -42,7 +42,6 @@ async function failureOf(bug: string, ...args: readonly string[]): Promise<strin
 }
 
 describe('the robustness harness', function () {
-  this.timeout(180_000);
   afterEach(stopEverything);
 
   it('has scenarios that name only known workloads and faults', () => {

@@ -22,9 +22,7 @@ function run(faults: readonly Fault[], changes: Partial<Plan> = {}): Promise<Run
 
 const add = { kind: 'addMember', forMs: 2_000, choice: 0, startAfterMs: 0, isOldKept: true } as const;
 
-describe('simulated membership changes', function () {
-  this.timeout(60_000);
-
+describe('simulated membership changes', () => {
   it('grow a cluster, remove its leader, and use that number again', async () => {
     const { violation, counts } = await run(
       [

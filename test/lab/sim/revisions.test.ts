@@ -33,8 +33,7 @@ function busyPlan(seed: number, history?: HistoryPlan): Plan {
   };
 }
 
-describe('the simulator with the condition revisions', function () {
-  this.timeout(60_000);
+describe('the simulator with the condition revisions', () => {
   const results: RunResult[] = [];
 
   before(async () => {
@@ -75,8 +74,7 @@ describe('the simulator with the condition history', () => {
   });
 });
 
-describe('the simulator with the condition etcd', function () {
-  this.timeout(60_000);
+describe('the simulator with the condition etcd', () => {
   const etcd = { writers: 3, watchers: 12, hasLargeRevision: true };
   const plan = busyPlan(1, { bytes: 4_000, readers: 0, holders: 2, etcd });
   let result: RunResult;

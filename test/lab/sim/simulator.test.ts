@@ -17,7 +17,6 @@ describe('the simulator', () => {
   const sample: RunResult[] = [];
 
   before(async function () {
-    this.timeout(180_000);
     for (let seed = 1; seed <= 60; seed += 1) {
       const plan = generatePlan(seed);
       const hasNewFault = plan.faults.some(

@@ -3,9 +3,7 @@ import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 
-describe('the simulator with the condition smallHeaps', function () {
-  this.timeout(60_000);
-
+describe('the simulator with the condition smallHeaps', () => {
   it('finds no violation while servers read entries back and drop their states', async () => {
     for (let seed = 1; seed <= 12; seed += 1) {
       const plan = generatePlan(seed, { conditions: ['smallHeaps', 'liveness'], servers: 3 });

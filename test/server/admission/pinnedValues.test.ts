@@ -113,7 +113,6 @@ describe('the values that replies keep alive', () => {
   });
 
   describe('of a file map', function () {
-    this.timeout(30_000);
     const FILES = 100;
     const hashes = (letter: string): string[] => Array<string>(3_000).fill(letter.repeat(64));
 

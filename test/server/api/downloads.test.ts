@@ -14,8 +14,7 @@ import { createBudgets } from '../../../src/server/admission/budgets.js';
 const DOWNLOADS_MAX = 3;
 let budgets = createBudgets();
 
-describe('downloads and the limit on unread replies', function () {
-  this.timeout(30_000);
+describe('downloads and the limit on unread replies', () => {
   const large = Buffer.alloc(BLOCK_BYTES_MAX, 'x');
   const small = Buffer.from('small');
 

@@ -70,8 +70,7 @@ describe('api: records, changes and transactions', () => {
   });
 
   for (const character of ['&', '語'])
-    it(`limits a multicall by the encoded size of values of ${character}`, async function () {
-      this.timeout(30_000);
+    it(`limits a multicall by the encoded size of values of ${character}`, async () => {
       const service = await revised();
       await service.call(
         'transact',

@@ -54,8 +54,7 @@ describe('api: bytes are cut into lines', () => {
     expect(buffer.next()).to.equal(undefined);
   });
 
-  it('four million bytes that come one by one take a time that is linear, and little memory', function () {
-    this.timeout(20_000);
+  it('four million bytes that come one by one take a time that is linear, and little memory', () => {
     const count = 4_000_000;
     const buffer = new LineBuffer(count);
     const byte = Buffer.from('x');

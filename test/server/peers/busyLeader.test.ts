@@ -68,8 +68,7 @@ describe('a write at a follower whose leader has no memory', () => {
         expect(leader.state.keys.size).to.equal(0);
       });
 
-    it('succeeds if the memory becomes free in time, even after a refusal', async function () {
-      this.timeout(20_000);
+    it('succeeds if the memory becomes free in time, even after a refusal', async () => {
       const others = occupy(budgets.work, -1);
       const written = put(200_000, 15_000);
       await until(() => budgets.work.counts.waits === 2);

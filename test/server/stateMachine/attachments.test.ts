@@ -89,9 +89,7 @@ function* damage(text: string) {
   }
 }
 
-describe(`long values as attachments (seed ${SEED})`, function () {
-  this.timeout(60_000);
-
+describe(`long values as attachments (seed ${SEED})`, () => {
   it('give the results, sizes and snapshots of the plain form', () => {
     holds(
       fc.property(fc.array(anyCommand, { minLength: 1, maxLength: 4 }), (commands) => {

@@ -51,7 +51,6 @@ describe('a table of those used last', () => {
   });
 
   it('needs no more memory when the same few are used for ever, after others were forgotten', function () {
-    this.timeout(30_000);
     const table = new RecentlyUsed<string>(10_000);
     for (let key = 0; key <= 10_000; key += 1) table.use(`key${key}`, 'x');
     const useFew = (): void => {
@@ -74,7 +73,6 @@ describe('a table of those used last', () => {
   });
 
   it('needs no more memory when new ones come for ever', function () {
-    this.timeout(30_000);
     const table = new RecentlyUsed<string>(16);
     const before = heapBytes();
     for (let key = 0; key < 200_000; key += 1) table.use(`key${key}`, 'x');

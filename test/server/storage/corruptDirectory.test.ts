@@ -25,8 +25,7 @@ const SEED = 7;
 const STEPS = 1500;
 const CORRUPTIONS = 300;
 
-describe('a corrupt data directory', function () {
-  this.timeout(60_000);
+describe('a corrupt data directory', () => {
   const newDirectory = temporaryDirectories(inMemory);
   const whole = { directory: '', state: undefined as StoredState | undefined };
 
@@ -130,8 +129,7 @@ describe('a corrupt data directory', function () {
   });
 });
 
-describe('every byte of a small data directory', function () {
-  this.timeout(120_000);
+describe('every byte of a small data directory', () => {
   const newDirectory = temporaryDirectories(inMemory);
 
   /** A term, a vote, entries in three segments, a truncation and a snapshot. */
@@ -186,8 +184,7 @@ describe('every byte of a small data directory', function () {
     });
 });
 
-describe('a log with a torn tail', function () {
-  this.timeout(60_000);
+describe('a log with a torn tail', () => {
   const newDirectory = temporaryDirectories(inMemory);
 
   it('loads as after some group that was not acknowledged before, and is refused when an acknowledged one is lost', async () => {

@@ -23,8 +23,6 @@ const SMALL = 'y'.repeat(4_000);
 const LARGE_PER_SEGMENT = 15;
 
 describe('WriteAheadLog: a disk that another program fills after large writes', function () {
-  this.timeout(60_000);
-
   let disk: string;
   let directory: string;
   let writer: BatchWriter;

@@ -23,8 +23,7 @@ async function readBack(storage: WriteAheadLog, from: number, to: number): Promi
   return entries.slice(0, to - from + 1);
 }
 
-describe('entries that the write-ahead log reads back', function () {
-  this.timeout(60_000);
+describe('entries that the write-ahead log reads back', () => {
   const newDirectory = temporaryDirectories(inMemory);
 
   /** Groups of several batches, some of which truncate the log. */

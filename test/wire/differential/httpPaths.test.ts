@@ -81,7 +81,7 @@ function statusesIn(text: string): number[] {
 }
 
 describe('the fast path and node:http', function () {
-  this.timeout(60_000 + 100 * MIXTURES);
+  this.timeout(this.timeout() + 100 * MIXTURES);
   afterEach(closeListeners);
   afterEach(closeServers);
 

@@ -21,8 +21,7 @@ const PING = frame(FRAME.ping, 0, 0, zeros(8));
 const many = (count: number, framesOf: (id: number) => Buffer | Buffer[]) =>
   Buffer.concat(Array.from({ length: count }, (_, at) => framesOf(2 * at + 1)).flat());
 
-describe('an HTTP/2 connection', function () {
-  this.timeout(60_000);
+describe('an HTTP/2 connection', () => {
   let peer: EchoPeer;
   const send = (...frames: Buffer[]) => peer.send(Buffer.concat(frames));
   const errors = () => ({

@@ -86,8 +86,7 @@ async function ask(client: HttpClient, port: number, host = 'localhost'): Promis
   return answer.code;
 }
 
-describe('connections with TLS', function () {
-  this.timeout(60_000);
+describe('connections with TLS', () => {
   let folder: TestFolder;
   let stranger: TestFolder;
   let trusting: Credentials;

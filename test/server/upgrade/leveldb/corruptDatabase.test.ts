@@ -14,8 +14,7 @@ import { identity, inMemory, temporaryDirectories } from '../../storage/dataDire
 const SEED = 7;
 const CORRUPTIONS = 120;
 
-describe('a corrupt data directory of release 0.1', function () {
-  this.timeout(120_000);
+describe('a corrupt data directory of release 0.1', () => {
   const newDirectory = temporaryDirectories(inMemory);
 
   /** The state with which the server then starts. */

@@ -20,8 +20,7 @@ import { identity, inMemory, temporaryDirectories } from '../../storage/dataDire
 
 const OLD = '26f7e91';
 
-describe('a data directory of release 0.1', function () {
-  this.timeout(60_000);
+describe('a data directory of release 0.1', () => {
   const newDirectory = temporaryDirectories(inMemory);
   const { servers } = identity;
 
