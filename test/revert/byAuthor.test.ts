@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { Prng } from '../../lab/kit/prng.js';
 import { type Client, connect, MetadataClient, type NameSpace, type Step } from '../../src/client/index.js';

@@ -13,12 +13,16 @@ const { setTimeout: realTimeout, setInterval: realInterval } = timers;
 const realSleep = timers.promises.setTimeout;
 let nowMs: number | undefined;
 
+function isBefore(dueMs: number): boolean {
+  return nowMs !== undefined && nowMs < dueMs;
+}
+
 function setTimeout(fire: (...args: unknown[]) => void, ms = 0, ...args: unknown[]): NodeJS.Timeout {
   // Node.js fires a timer at once if its delay overflows.
   if (nowMs === undefined || !(ms < 2 ** 31)) return realTimeout(fire, ms, ...args);
   let dueMs = nowMs + ms;
   const poll = (): void => {
-    if (nowMs !== undefined && nowMs < dueMs) rearm();
+    if (isBefore(dueMs)) rearm();
     else fire(...args);
   };
   const timer = realTimeout(poll, 1);
@@ -34,7 +38,7 @@ async function sleep<T>(ms = 0, value?: T, options?: TimerOptions): Promise<T | 
   if (nowMs === undefined) return realSleep(ms, value, options);
   const dueMs = nowMs + ms;
   do await realSleep(1, undefined, options);
-  while ((nowMs ?? Infinity) < dueMs);
+  while (isBefore(dueMs));
   return value;
 }
 

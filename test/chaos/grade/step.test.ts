@@ -353,7 +353,8 @@ describe('grade: a stall of the machine', () => {
   afterEach(() => mock.restoreAll());
 
   it("is detected, and not confused with the grader's own CPU use", () => {
-    let [nowMs, usedMs] = [0, 0];
+    let nowMs = 0;
+    let usedMs = 0;
     mock.method(performance, 'now', () => nowMs);
     mock.method(process, 'cpuUsage', (since?: NodeJS.CpuUsage) => ({
       user: 1_000 * usedMs - (since?.user ?? 0),
@@ -361,9 +362,11 @@ describe('grade: a stall of the machine', () => {
     }));
     const watch = new StallWatch();
     watch.close();
-    [nowMs, usedMs] = [1_000, 900];
+    nowMs += 1_000;
+    usedMs += 900;
     expect(watch.longestSince(0)).to.equal(0);
-    [nowMs, usedMs] = [2_000, 1_000];
+    nowMs += 1_000;
+    usedMs += 100;
     expect(watch.longestSince(1_000)).to.be.within(800, 900);
     expect(watch.longestSince(2_000)).to.equal(0);
   });
