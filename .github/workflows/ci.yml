@@ -33,4 +33,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/${{ matrix.script }}
+      # The seed gives other scenarios their turn every night. .ci/run ignores it.
+      - run: bash .ci/${{ matrix.script }} ${{ github.run_number }}
