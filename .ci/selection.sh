@@ -22,8 +22,8 @@ select_only() {
 select_job() {
   selected=$(
     job() { current=$1; }
-    paired() { [ "$current" != "$chosen" ] || printf '%s ' "$1"; }
-    alone() { paired "$1"; }
+    together() { [ "$current" != "$chosen" ] || printf '%s ' "$1"; }
+    alone() { together "$1"; }
     chosen=$1 steps
   )
 }
@@ -88,8 +88,8 @@ if [ -z "$seed" ]; then
 fi
 
 all_steps=$(
-  paired() { printf '%s ' "$1"; }
-  alone() { paired "$1"; }
+  together() { printf '%s ' "$1"; }
+  alone() { together "$1"; }
   job() { :; }
   steps
 )
