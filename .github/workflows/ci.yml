@@ -33,5 +33,5 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # The seed gives other scenarios their turn every night. .ci/run ignores it.
-      - run: bash .ci/${{ matrix.script }} ${{ github.run_number }}
+      # The seed gives other cases their turn every night. .ci/run ignores it.
+      - run: bash .ci/${{ matrix.script }} $((${{ github.run_number }} * 10007 % 1000000000))

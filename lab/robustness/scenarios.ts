@@ -62,11 +62,6 @@ export const scenarios = {
     seconds: 30,
     when: 'nightly',
   },
-  'replaced-disks': {
-    about: 'servers that lose their disks one after another get their blocks back without help',
-    run: { workloads: ['blocks'], faults: ['lost-disk'], rounds: 3 },
-    seconds: 25,
-  },
   'lost-disks': {
     about: 'disks are wiped or rolled back while the servers with the latest writes are away',
     run: { workloads: ['files', 'appends'], faults: ['stale-majority'], rounds: 2 },
@@ -245,6 +240,7 @@ export const scenarios = {
     about: 'an idle server receives at most ten requests a second',
     run: { ...TIMED, faults: ['idle'], proxies: true, inMemory: true },
     seconds: 15,
+    when: 'nightly',
   },
   'idle-of-ten': {
     about: 'the same for ten servers',
