@@ -33,5 +33,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      # The seed gives other cases their turn every night. .ci/run ignores it.
-      - run: bash .ci/${{ matrix.script }} $((${{ github.run_number }} * 10007 % 1000000000))
+      - if: matrix.script == 'nightly programs'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+      # Each night has the next turn of the scenarios, and new seeds for the simulators. .ci/run ignores it.
+      - run: bash .ci/${{ matrix.script }} $(($(date +%s) / 86400 * 10007))

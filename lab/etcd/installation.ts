@@ -28,7 +28,6 @@ const DEBIAN = {
   'python3-etcd3gw': '/usr/bin/python3 -c "import etcd3gw"',
   'python3-oslotest': '/usr/bin/python3 -c "import oslotest"',
   'python3-tooz': '/usr/bin/python3 -c "import tooz"',
-  strace: 'command -v strace',
   ruby: 'command -v ruby',
   'ruby-xmlrpc': 'ruby -rxmlrpc/client -e1',
   'librpc-xml-perl': 'perl -MRPC::XML::Client -e1',

@@ -22,9 +22,15 @@ export function runKiller({ file, grep }: Killer, cwd: string): Promise<Verdict>
   const args = [...MOCHA, ...(grep === undefined ? [] : ['--fgrep', grep]), file];
   const options = { cwd, timeout: PROCESS_LIMIT_MS, killSignal: 'SIGKILL', maxBuffer: Infinity } as const;
   return new Promise((resolve) => {
-    execFile(process.execPath, args, options, (error, stdout, stderr) => {
-      resolve(error === null ? { kind: 'passed' } : readFailure(stdout, stderr));
+    const child = execFile(process.execPath, args, options, (error, stdout, stderr) => {
+      process.off('exit', kill);
+      if (error === null) resolve({ kind: 'passed' });
+      else if (error.signal === 'SIGKILL' && error.killed !== true)
+        resolve({ kind: 'broken', by: 'another process has killed the tests' });
+      else resolve(readFailure(stdout, stderr));
     });
+    const kill = (): void => void child.kill('SIGKILL');
+    process.once('exit', kill);
   });
 }
 

@@ -35,12 +35,13 @@ const { values } = parseArgs({
   },
 });
 
-for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130));
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130));
 
 if (values.list === true) console.log(listing(chosen()));
 else await run(chosen());
 
 async function run(mutations: readonly Mutation[]): Promise<void> {
+  if (mutations.length === 0) throw new Error('--sample takes a number above 0');
   const startedAt = performance.now();
   if (values.sample !== undefined)
     console.error(`the sample of seed ${values.seed}: --only ${mutations.map(({ id }) => id).join(',')}`);

@@ -15,9 +15,10 @@ interface Stage {
  * Runs each list of flags in a process of its own, so that a failure cannot affect the next run.
  * Prints the last line of each run, and all output of a run that fails.
  *
+ * @param limitMs a run that takes longer is stopped, and has failed
  * @returns the exit code
  */
-export async function runBatch(stages: readonly Stage[]): Promise<number> {
+export async function runBatch(stages: readonly Stage[], limitMs?: number): Promise<number> {
   const counts = { passed: 0, skipped: 0, FAILED: 0 };
   const failures: string[] = [];
   const running = new Set<Program>();
@@ -35,7 +36,13 @@ export async function runBatch(stages: readonly Stage[]): Promise<number> {
       const startedAt = performance.now();
       const program = new Program([process.execPath, ...process.execArgv, MAIN, ...args]);
       running.add(program);
+      const stop = (): void => {
+        console.log(`stopping after ${limitMs} ms: ${commandOf(args)}`);
+        program.signal('SIGTERM');
+      };
+      const timer = limitMs === undefined ? undefined : setTimeout(stop, limitMs);
       const status = await program.closed;
+      clearTimeout(timer);
       running.delete(program);
       if (wasInterrupted()) return;
       const result = status === 0 ? 'passed' : status === SKIPPED ? 'skipped' : 'FAILED';

@@ -6,7 +6,9 @@ import { workloads } from './workloads/index.js';
 
 const combinable = Object.entries(faults).filter(([, { planNeeds }]) => planNeeds?.workloads === undefined);
 
-const drawnWorkloads = Object.keys(workloads).filter((name) => workloads[name]?.installs !== true);
+const drawnWorkloads = Object.keys(workloads).filter(
+  (name) => (workloads[name]?.installs ?? workloads[name]?.isSolitary) !== true,
+);
 
 export const transientFaults = Object.keys(faults).filter((name) => faults[name]?.isTransient);
 

@@ -18,6 +18,9 @@ import { workloads } from './workloads/index.js';
 // The workloads check the warnings in their answers.
 redirectWarnings(() => undefined);
 
+/** Far more than any run of the nightly checks takes. */
+const UNATTENDED_RUN_MS_MAX = 10 * 60_000;
+
 interface Flags extends Partial<Plan> {
   readonly seed: number;
   readonly all?: boolean;
@@ -108,7 +111,7 @@ const command = new Command('robustness')
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 30)
   .optionsGroup('Many runs:')
   .option('--all', 'every scenario')
-  .option('--night', 'the core scenarios, and a sample of the others that the seed draws; installs nothing')
+  .option('--night', 'the core scenarios, and those whose turn the seed selects; installs nothing')
   .option('--programs', "the scenarios that install other people's programs")
   .option('--matrix', 'every fault under every workload')
   .option('--random <minutes>', 'start random combinations for this long', positive)
@@ -146,11 +149,14 @@ const plans = listed.flatMap((run) => runsOf({ ...run, ...changes }));
 const [plan] = plans;
 console.log(`seed ${changes.seed}`);
 if (plan === undefined || plans.length > 1 || random > 0)
-  process.exitCode = await runBatch([
-    { runs: commandsOf(plans.filter((each) => !needsIdleMachine(each))), jobs },
-    { runs: commandsOf(plans.filter(needsIdleMachine)), jobs: 1 },
-    { runs: commandsOf(randomPlans()), jobs },
-  ]);
+  process.exitCode = await runBatch(
+    [
+      { runs: commandsOf(plans.filter((each) => !needsIdleMachine(each))), jobs },
+      { runs: commandsOf(plans.filter(needsIdleMachine)), jobs: 1 },
+      { runs: commandsOf(randomPlans()), jobs },
+    ],
+    night || programs || random > 0 ? UNATTENDED_RUN_MS_MAX : undefined,
+  );
 else {
   if (plan.during !== undefined && plan.faults === undefined) command.error('error: --during needs --faults');
   if ((plan.without ?? plan.history) !== undefined && plan.full === undefined)

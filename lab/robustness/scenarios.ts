@@ -308,7 +308,6 @@ export const scenarios = {
     about: 'two folders with conflicting edits, whose clients are killed',
     run: { workloads: ['folders'], faults: ['crash'], rounds: 10 },
     seconds: 60,
-    when: 'programs',
   },
   backup: {
     about: 'three servers are saved under load, and restored as five',

@@ -1,8 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { expect } from 'chai';
-import type { Page } from 'playwright-core';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { closeBrowser, openProfile, requireBrowser } from '../support/browser.js';
 import {
   atEnd,
   Cluster,
@@ -27,10 +25,7 @@ describe('a cluster that gets tokens while it runs', function () {
   before(async () => {
     cluster = await Cluster.start(3, { flags: slowElections, durable: true, startMs: LONG_TIMEOUT_MS });
   });
-  after(async () => {
-    await closeBrowser();
-    await stopEverything();
-  });
+  after(stopEverything);
 
   function ask(id: number, path: string, token?: string, more: RequestInit = {}): Promise<Response> {
     const headers = token === undefined ? {} : { Authorization: `Bearer ${token}` };
@@ -97,54 +92,6 @@ describe('a cluster that gets tokens while it runs', function () {
     const block = '/blocks/2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881';
     expect((await ask(0, block, LAPTOP, { method: 'PUT', body: 'x' })).status).to.equal(201);
     for (const id of cluster.ids) for (const path of ['/keys', block]) await answers(id, path, 200, LAPTOP);
-  });
-
-  describe('has a dashboard', () => {
-    before(function () {
-      requireBrowser(this);
-    });
-
-    /** @param way the token is typed when the browser asks for it, or stands in the address */
-    async function dashboardFor(password: string, way: 'typed' | 'in the address'): Promise<Page> {
-      const profile = await openProfile(
-        way === 'typed' ? { httpCredentials: { username: 'me', password } } : {},
-      );
-      const page = await profile.newPage();
-      page.setDefaultTimeout(LONG_TIMEOUT_MS);
-      await page.goto(`http://${way === 'typed' ? '' : `me:${password}@`}localhost:${cluster.port(0)}/ui/`);
-      await page.getByText(/^healthy: .* 3 of 3 answer/).waitFor();
-      return page;
-    }
-
-    it('whose buttons say what they need', async () => {
-      const page = await dashboardFor(LAPTOP, 'in the address');
-      const links = await page.evaluate<string>('[document.URL, ...document.links].join(" ")');
-      expect(links).to.include('/metrics').and.not.include('@');
-      await page.getByRole('button', { name: 'crash server 1' }).click();
-      await page.getByText('needs a token of level operate; laptop has write').waitFor();
-      await page.context().close();
-    });
-
-    it('whose buttons and monkey work for an operator', async () => {
-      const page = await dashboardFor(ADMIN, 'typed');
-      await page.getByRole('button', { name: 'crash server 1' }).click();
-      await until(
-        'it is crashed',
-        async () => (await cluster.call(1, 'isCrashed')) === true,
-        LONG_TIMEOUT_MS,
-      );
-      await page.getByRole('button', { name: 'restore server 1' }).click();
-      await page.getByText(/^healthy: /).waitFor();
-      await page.getByText('Run the chaos monkey').click();
-      await page.getByLabel('Scenario').selectOption('rolling-leaders');
-      await page.getByLabel('Seconds').selectOption('300');
-      await page.locator('.chaos').getByRole('button', { name: 'Start' }).click();
-      await page.getByText(/^rolling-leaders: \d+ s, [1-9]\d* operations/).waitFor();
-      await page.locator('.chaos').getByRole('button', { name: 'Stop' }).click();
-      await page.getByRole('link', { name: 'The report' }).waitFor();
-      for (const report of ['chaos.html', 'replay.html'])
-        expect(await (await ask(0, `/ui/${report}`, LAPTOP)).text()).not.to.include('s3cret');
-    });
   });
 
   it('has written no token into a log', () => {

@@ -95,11 +95,11 @@ describe('.ci/nightly', () => {
   });
 
   it('gives each job its own verdict', () => {
-    const { stdout } = nightly('--only', 'simulator,robustness-random,kubernetes');
-    expect(stdout.match(/^job \w+: \w+/gm)).to.deep.equal([
+    const { stdout } = nightly('--only', 'simulator,robustness-random,kubernetes,etcd-vault');
+    expect(stdout.match(/^job .*(?= in )/gm)).to.deep.equal([
       'job deterministic: passed',
       'job servers: FAILED',
-      'job programs: passed',
+      'job programs: passed with 1 skipped',
     ]);
   });
 
@@ -151,8 +151,16 @@ describe('.ci/nightly', () => {
       await until('the simulator has stopped', () => existsSync(join(cwd, '.git/stopped')));
     });
 
+  it('fails if one of several test files is missing', () => {
+    write('test/docs/a.long.ts');
+    expect(nightly('--only', 'manual').stdout).to.include(
+      'there is no test/chaos/grade/studentKit.long.ts\nFAILED: manual',
+    );
+  });
+
   it('fails if mocha ends without a summary', () => {
     write('node_modules/.bin/mocha', '#!/bin/sh\n');
+    for (const path of ['docs/a', 'chaos/grade/studentKit']) write(`test/${path}.long.ts`);
     expect(nightly('--only', 'manual').stdout).to.match(
       /manual ended with status 0 and without a summary\njob servers: FAILED .*\n1 passed, 1 failed\n$/,
     );

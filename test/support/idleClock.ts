@@ -1,11 +1,13 @@
 /**
  * A simulated clock for tests whose clients and servers share the event loop. It advances in small steps, and only while
- * the loop has nothing to do, so no timeout can overtake a message, however slow the machine is.
+ * the loop has nothing to do, so no timeout can overtake a message, however slow the machine is. `Date`,
+ * `setInterval` and `AbortSignal.timeout` stay on real time.
  *
  * Mocha loads this file first, because the client library keeps the timers that it finds when it is loaded.
  */
 import { syncBuiltinESMExports } from 'node:module';
 import timers, { type TimerOptions } from 'node:timers';
+import { promisify } from 'node:util';
 
 const STEP_MS_MAX = 4;
 
@@ -14,7 +16,8 @@ const realSleep = timers.promises.setTimeout;
 let nowMs: number | undefined;
 
 function isBefore(dueMs: number): boolean {
-  return nowMs !== undefined && nowMs < dueMs;
+  // A timer that outlives its test goes on in real time.
+  return performance.now() < dueMs;
 }
 
 function setTimeout(fire: (...args: unknown[]) => void, ms = 0, ...args: unknown[]): NodeJS.Timeout {
@@ -42,6 +45,7 @@ async function sleep<T>(ms = 0, value?: T, options?: TimerOptions): Promise<T | 
   return value;
 }
 
+Object.assign(setTimeout, { [promisify.custom]: sleep });
 Object.assign(timers, { setTimeout });
 Object.assign(timers.promises, { setTimeout: sleep });
 syncBuiltinESMExports();

@@ -1,7 +1,6 @@
 import { temporaryFolder } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { memoryMib } from '../../cluster/usage.js';
-import { install } from '../../etcd/installation.js';
 import type { Prng } from '../../kit/prng.js';
 import type { Testbed } from '../testbed.js';
 import { FolderClient, SYNC_TIMEOUT_MS, type SyncEnd } from './folders/client.js';
@@ -17,15 +16,14 @@ const EDITS_PER_ROUND = 12;
 const SAMPLE_MS = 250;
 
 /**
- * Two users make conflicting edits in their folders, and their sync clients are killed before chosen system calls, at
- * least once for each of `--rounds`. No content may be lost, and the folders must become equal.
+ * Two users make conflicting edits in their folders, and their sync clients are killed at least once for each of
+ * `--rounds`: with strace, also before chosen system calls. No content may be lost, and the folders must become equal.
  */
 export const folders: Workload = {
-  installs: true,
   isSolitary: true,
   prepare({ plan }) {
     const isAlone = plan.workloads.length === 1 && !plan.secure;
-    return isAlone ? install(['strace'])[0] : 'it excludes --secure and other workloads';
+    return isAlone ? undefined : 'it excludes --secure and other workloads';
   },
   start: (bed, prng) => new Folders(bed, prng),
 };

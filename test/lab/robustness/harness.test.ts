@@ -57,12 +57,12 @@ describe('the robustness harness', function () {
       plan.workloads?.flatMap((workload) => plan.faults?.map((fault) => `${workload} ${fault}`)),
     );
     const free = Object.values(faults).filter(({ planNeeds }) => planNeeds?.workloads === undefined);
-    const drawn = Object.values(workloads).filter(({ installs }) => installs !== true);
+    const drawn = Object.values(workloads).filter(({ installs, isSolitary }) => !installs && !isSolitary);
     expect(new Set(pairs).size).to.equal(drawn.length * free.length);
   });
 
-  it('runs the core scenarios every night, gives all others their turn, and installs nothing', () => {
-    const nights = Array.from({ length: 100 }, (_none, seed) =>
+  it('runs the core scenarios every night, gives all others their turn within two weeks, and installs nothing', () => {
+    const nights = Array.from({ length: 14 }, (_none, seed) =>
       nightlyRuns(seed).map((plan) => JSON.stringify(plan)),
     );
     for (const [name, { run, when }] of Object.entries<Scenario>(scenarios)) {
