@@ -1,14 +1,9 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server } from 'node:net';
+import { END_PORT, FIRST_PORT, RANGE } from '../../src/wire/net/freePorts.js';
 
-// Ephemeral ports begin at 32768: one of those might be taken by an outgoing connection between the moment it was found
-// free and the moment a server listens on it.
-const FIRST = 12_000;
-const END = 32_000;
-
-/** A process claims a range by listening on its first port, so tests and checks that run at once never share a port. */
-const RANGE = 50;
+/** The unused ports of the ranges that this process has claimed. Tests that run at once never share a port. */
 const claimed: number[] = [];
 
 /**
@@ -27,15 +22,15 @@ export async function freePorts(count: number): Promise<number[]> {
 }
 
 async function claimRange(): Promise<void> {
-  const ranges = (END - FIRST) / RANGE;
+  const ranges = (END_PORT - FIRST_PORT) / RANGE;
   const start = randomInt(ranges);
   for (let tried = 0; tried < ranges; tried += 1) {
-    const first = FIRST + RANGE * ((start + tried) % ranges);
+    const first = FIRST_PORT + RANGE * ((start + tried) % ranges);
     if ((await occupyPort(first).catch(() => undefined)) === undefined) continue;
     for (let port = first + 1; port < first + RANGE; port += 1) claimed.push(port);
     return;
   }
-  throw new Error(`no range of ports between ${FIRST} and ${END} is free`);
+  throw new Error(`no range of ports between ${FIRST_PORT} and ${END_PORT} is free`);
 }
 
 async function isFree(port: number): Promise<boolean> {

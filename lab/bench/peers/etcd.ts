@@ -1,4 +1,4 @@
-import { freePorts } from '../../../src/wire/net/freePorts.js';
+import { freePorts } from '../../cluster/ports.js';
 import type { System } from '../system.js';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

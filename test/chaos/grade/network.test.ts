@@ -8,7 +8,7 @@ import { Network } from '../../../chaos/grade/network/network.js';
 import { until } from '../../../chaos/grade/subject/subject.js';
 import { Timeline } from '../../../chaos/grade/timeline/timeline.js';
 import { timeLimit } from '../../../lab/cluster/waiting.js';
-import { freePorts } from '../../../src/wire/net/freePorts.js';
+import { freePorts } from '../../../lab/cluster/ports.js';
 
 describe('grade: the translation of addresses', () => {
   const translated = (...chunks: readonly string[]): string => {
