@@ -19,7 +19,7 @@ import { workloads } from './workloads/index.js';
 redirectWarnings(() => undefined);
 
 /** Far more than any run of the nightly checks takes. */
-const UNATTENDED_RUN_MS_MAX = 10 * 60_000;
+const UNATTENDED_RUN_MS_MAX = 15 * 60_000;
 
 interface Flags extends Partial<Plan> {
   readonly seed: number;

@@ -59,7 +59,7 @@ export const scenarios = {
   pauses: {
     about: 'servers are paused for longer than an election, and no read is stale',
     run: { workloads: ['files', 'appends'], faults: ['pause'], rounds: 6 },
-    seconds: 30,
+    seconds: 25,
     when: 'nightly',
   },
   'lost-disks': {
@@ -86,12 +86,12 @@ export const scenarios = {
   rotation: {
     about: 'a plain cluster switches to TLS, then gets a new CA, certificate and tokens',
     run: { workloads: ['files'], faults: ['enable-tls', 'rotation'] },
-    seconds: 50,
+    seconds: 85,
   },
   upgrade: {
     about: 'a rolling upgrade from the last release, and a downgrade',
     run: { workloads: ['files', 'revisions', 'sync'], faults: ['upgrade'], rounds: 2 },
-    seconds: 50,
+    seconds: 80,
   },
   'etcd-upgrade': {
     about: "the same under etcd's Go client",
@@ -152,23 +152,23 @@ export const scenarios = {
   full: {
     about: 'a store that is full of text survives a refill and a kill, under health checks and backups',
     run: { ...underFull('text'), workloads: ['files', 'appends'], faults: ['snapshot', 'kill'] },
-    seconds: 70,
+    seconds: 140,
     when: 'nightly',
   },
   'full-random': {
     about: 'a store that is full of random bytes loses a disk, and changes its members',
     run: { ...underFull('random'), workloads: ['appends'], faults: ['lost-disk', 'add', 'remove'] },
-    seconds: 80,
+    seconds: 140,
   },
   'full-zeros': {
     about: 'a store that is full of zeros is refilled, and its disks are slow or full',
     run: { ...underFull('zeros'), workloads: ['appends'], faults: ['snapshot', 'slow-disk', 'full-disk'] },
-    seconds: 80,
+    seconds: 140,
   },
   'full-keys': {
     about: 'a store that is full of tiny keys is refilled, paused and killed',
     run: { ...underFull('tiny-keys'), workloads: ['revisions'], faults: ['snapshot', 'pause', 'kill'] },
-    seconds: 80,
+    seconds: 140,
   },
   'full-hashes': {
     about: 'a store that is full of long hash lists is refilled, and its blocks are collected',
@@ -177,7 +177,7 @@ export const scenarios = {
       workloads: ['appends'],
       faults: ['snapshot', 'collection', 'transfer'],
     },
-    seconds: 80,
+    seconds: 140,
   },
   'full-in-memory': {
     about: 'full servers without data directories are refilled, crashed and killed',
@@ -187,7 +187,7 @@ export const scenarios = {
       faults: ['snapshot', 'crash', 'kill'],
       inMemory: true,
     },
-    seconds: 60,
+    seconds: 95,
   },
   locks: {
     about: '`surfstore lock` from four shells, while holders and servers fail',
@@ -214,7 +214,7 @@ export const scenarios = {
       secure: true,
       expect: ['quiet-sync', 'unbroken-lock'],
     },
-    seconds: 110,
+    seconds: 300,
   },
   shapes: {
     about: 'under partial connectivity, a majority commits within 5 s',
@@ -229,7 +229,7 @@ export const scenarios = {
   'shapes-of-four': {
     about: 'the same for four servers',
     run: { ...TIMED, faults: ['partial-partition'], servers: 4, rounds: countShapes(4), inMemory: true },
-    seconds: 20,
+    seconds: 10,
   },
   'shapes-of-seven': {
     about: 'the same for seven servers',
@@ -270,7 +270,7 @@ export const scenarios = {
   failover: {
     about: 'the time of a failover',
     run: { ...TIMED, faults: ['leader-crash', 'leader-kill', 'leader-pause'], servers: 5, rounds: 6 },
-    seconds: 45,
+    seconds: 30,
     when: 'nightly',
   },
   handover: {
@@ -307,7 +307,7 @@ export const scenarios = {
   'sync-folders': {
     about: 'two folders with conflicting edits, whose clients are killed',
     run: { workloads: ['folders'], faults: ['crash'], rounds: 10 },
-    seconds: 60,
+    seconds: 70,
   },
   backup: {
     about: 'three servers are saved under load, and restored as five',
@@ -322,7 +322,7 @@ export const scenarios = {
   bounds: {
     about: 'the largest uses of prefixes, leases and streams',
     run: { faults: ['largest-prefix', 'many-leases', 'largest-stream'] },
-    seconds: 35,
+    seconds: 45,
   },
   growth: {
     about: 'memory and disk level off under a million overwrites, and under appends',
@@ -333,12 +333,12 @@ export const scenarios = {
   'large-ranges': {
     about: 'with the heap of the manifests, the largest deletions and reads cause no election',
     run: { faults: Object.keys(largeRanges) },
-    seconds: 25,
+    seconds: 28,
   },
   overload: {
     about: 'bursts and stalled clients of every operation, in a small heap',
     run: { faults: ['bursts'], rounds: 10 },
-    seconds: 55,
+    seconds: 70,
     when: 'nightly',
   },
   'overload-starved': {
@@ -375,17 +375,17 @@ export const scenarios = {
   'slow-clients': {
     about: 'particular slow transfers delay no fast call',
     run: { faults: Object.keys(slowClients) },
-    seconds: 20,
+    seconds: 12,
   },
   'etcd-floods': {
     about: 'under bad input and floods, the etcd API stays bounded, and serves other clients',
     run: { faults: Object.keys(etcdFloods) },
-    seconds: 10,
+    seconds: 13,
   },
   'small-heaps': {
     about: 'a server whose heap is too small drops versions, refuses or waits, and never aborts',
     run: { faults: Object.keys(fullHeaps) },
-    seconds: 20,
+    seconds: 22,
   },
   'two-states': {
     about: 'a follower catches up in a heap that cannot hold its state twice',

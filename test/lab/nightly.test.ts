@@ -152,15 +152,15 @@ describe('.ci/nightly', () => {
     });
 
   it('fails if one of several test files is missing', () => {
-    write('test/docs/a.long.ts');
-    expect(nightly('--only', 'manual').stdout).to.include(
-      'there is no test/chaos/grade/studentKit.long.ts\nFAILED: manual',
+    write('test/e2e/npmScripts.long.ts');
+    expect(nightly('--only', 'tests-without-servers').stdout).to.include(
+      'there is no test/e2e/runServer.long.ts\nFAILED: tests-without-servers',
     );
   });
 
   it('fails if mocha ends without a summary', () => {
     write('node_modules/.bin/mocha', '#!/bin/sh\n');
-    for (const path of ['docs/a', 'chaos/grade/studentKit']) write(`test/${path}.long.ts`);
+    write('test/docs/a.long.ts');
     expect(nightly('--only', 'manual').stdout).to.match(
       /manual ended with status 0 and without a summary\njob servers: FAILED .*\n1 passed, 1 failed\n$/,
     );
