@@ -77,7 +77,7 @@ export class DiskWatch {
       do {
         deletion = this.storage?.deletion;
         await deletion?.catch(() => undefined);
-        space = await spaceOf(this.directory);
+        space = await spaceOf(this.directory, this.space);
       } while (deletion !== this.storage?.deletion);
       this.space = space;
       this.isGone = false;
@@ -90,17 +90,25 @@ export class DiskWatch {
   }
 }
 
-async function spaceOf(directory: string, attempts = ATTEMPTS): Promise<DiskReading | null> {
+async function spaceOf(
+  directory: string,
+  last: DiskReading | null,
+  attempts = ATTEMPTS,
+): Promise<DiskReading | null> {
   const before = await usageOf(directory);
   const disk = await diskSpaceOf(directory);
   const usage = await usageOf(directory);
   if (disk === null) return null;
   // A file that was added or removed in between would count as both free and used, or as neither.
-  if (usage.usedBytes !== before.usedBytes && attempts > 1) return spaceOf(directory, attempts - 1);
+  if (usage.usedBytes !== before.usedBytes && attempts > 1) return spaceOf(directory, last, attempts - 1);
   const freeBytes = disk.free;
-  const share = Math.min((freeBytes + usage.usedBytes) / SEGMENT_SHARE, freeBytes / 4, SEGMENT_SIZES.max);
+  // If the files keep changing, their size was between the two readings. The likeliest size leaves the capacity as it was.
+  const likelyBytes = last === null ? 0 : last.freeBytes + last.usedBytes - freeBytes;
+  const leastBytes = Math.min(before.usedBytes, usage.usedBytes);
+  const usedBytes = Math.min(Math.max(leastBytes, likelyBytes), Math.max(before.usedBytes, usage.usedBytes));
+  const share = Math.min((freeBytes + usedBytes) / SEGMENT_SHARE, freeBytes / 4, SEGMENT_SIZES.max);
   const segmentBytes = Math.max(1, Math.floor(share / SEGMENT_BYTES_MIN)) * SEGMENT_BYTES_MIN;
-  return { totalBytes: disk.size, freeBytes, segmentBytes, ...usage };
+  return { totalBytes: disk.size, freeBytes, segmentBytes, usedBytes, stagedBytes: usage.stagedBytes };
 }
 
 async function usageOf(directory: string): Promise<Pick<DiskReading, 'usedBytes' | 'stagedBytes'>> {
@@ -108,7 +116,8 @@ async function usageOf(directory: string): Promise<Pick<DiskReading, 'usedBytes'
   const bytesOf = async (files: readonly string[]): Promise<number> => {
     // A file may have been deleted since it was listed.
     const all = await Promise.all(files.map((name) => stat(join(directory, name)).catch(() => null)));
-    return all.reduce((sum, status) => sum + (status?.size ?? 0), 0);
+    // The holes of a sparse segment are free space.
+    return all.reduce((sum, file) => sum + (file === null ? 0 : Math.min(file.size, 512 * file.blocks)), 0);
   };
   const snapshots = snapshotsAmong(names).map(snapshotNameOf);
   const storedBytes = await bytesOf([...segmentsAmong(names).map(segmentNameOf), ...snapshots.slice(0, 1)]);

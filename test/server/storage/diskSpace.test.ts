@@ -1,11 +1,13 @@
 import { expect } from 'chai';
-import { renameSync, writeFileSync } from 'node:fs';
+import { appendFileSync, renameSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DiskWatch } from '../../../src/server/storage/diskSpace.js';
+import { replaceFsCall, restoreFsCalls } from '../../support/fsCalls.js';
 import { temporaryDirectories } from './dataDirectories.js';
 
 describe('the measurement of a disk', () => {
   const newDirectory = temporaryDirectories();
+  afterEach(restoreFsCalls);
 
   it('counts segments and snapshots, and of these the snapshot that is being written', async () => {
     const watch = new DiskWatch(newDirectory());
@@ -16,6 +18,35 @@ describe('the measurement of a disk', () => {
     expect(watch.space).to.include({ usedBytes: 321, stagedBytes: 300 });
     expect(watch.space?.freeBytes).to.be.within(1, watch.space?.totalBytes ?? 0);
     expect(watch.segmentSizes.max).to.equal(watch.space?.segmentBytes);
+  });
+
+  it('does not count the holes of a segment, which are free', async () => {
+    const watch = new DiskWatch(newDirectory());
+    const segment = join(watch.directory, 'log-0000000003');
+    writeFileSync(segment, 'x');
+    truncateSync(segment, 2 ** 24);
+    await watch.measure();
+    expect(watch.space?.usedBytes).to.be.below(2 ** 23);
+  });
+
+  it('keeps the capacity although the files grow during every attempt', async () => {
+    const watch = new DiskWatch(newDirectory());
+    let freeBytes = 1_000_000;
+    const write = () => {
+      appendFileSync(join(watch.directory, 'log-0000000003'), Buffer.alloc(1_000, 'x'));
+      freeBytes -= 1_000;
+    };
+    let disturb = () => {};
+    replaceFsCall('statfs', () => async () => {
+      disturb();
+      const stats = { blocks: 2_000_000, bavail: freeBytes, bsize: 1, files: 0 };
+      disturb();
+      return stats;
+    });
+    await watch.measure();
+    disturb = write;
+    await watch.measure();
+    expect(watch.space).to.include({ freeBytes: 993_000, usedBytes: 7_000 });
   });
 
   it('keeps the bytes that were announced while it was in progress', async () => {
