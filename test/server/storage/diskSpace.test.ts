@@ -33,18 +33,17 @@ describe('the measurement of a disk', () => {
     const watch = new DiskWatch(newDirectory());
     let freeBytes = 1_000_000;
     const write = () => {
+      if (watch.space === null) return;
       appendFileSync(join(watch.directory, 'log-0000000003'), Buffer.alloc(1_000, 'x'));
       freeBytes -= 1_000;
     };
-    let disturb = () => {};
-    replaceFsCall('statfs', () => async () => {
-      disturb();
+    replaceFsCall('statfs', () => () => {
+      write();
       const stats = { blocks: 2_000_000, bavail: freeBytes, bsize: 1, files: 0 };
-      disturb();
-      return stats;
+      write();
+      return Promise.resolve(stats);
     });
     await watch.measure();
-    disturb = write;
     await watch.measure();
     expect(watch.space).to.include({ freeBytes: 993_000, usedBytes: 7_000 });
   });
