@@ -37,11 +37,11 @@ describe('the measurement of a disk', () => {
       appendFileSync(join(watch.directory, 'log-0000000003'), Buffer.alloc(1_000, 'x'));
       freeBytes -= 1_000;
     };
-    replaceFsCall('statfs', () => () => {
+    replaceFsCall('statfs', (statfs) => async (path) => {
       write();
-      const stats = { blocks: 2_000_000, bavail: freeBytes, bsize: 1, files: 0 };
+      const stats = Object.assign(await statfs(path), { bavail: freeBytes, bsize: 1, frsize: 1 });
       write();
-      return Promise.resolve(stats);
+      return stats;
     });
     await watch.measure();
     await watch.measure();
