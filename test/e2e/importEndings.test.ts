@@ -27,6 +27,8 @@ const toExport = (keys: Record<string, string>, prefix: string) =>
     .map((line) => `${JSON.stringify(line)}\n`)
     .join('');
 
+/** The exit code of a command whose timeout has passed. */
+const EXPIRED = 3;
 const long = 'x'.repeat(20_000);
 const OLD = { a: 'a long old value', c: 'old', gone: 'old', lost: 'old', same: 'same' };
 const NEW = { a: 'short', b: long, c: 'new', d: long, e: long, f: 'new', same: 'same' };
@@ -81,6 +83,7 @@ describe('an import or a revert that ends early', () => {
     args: (config: string) => string[],
     chosen: number,
     disturb: (attempt: Attempt) => Promise<IncomingMessage | undefined>,
+    timeout = '2m',
   ) {
     let count = 0;
     const relay = createServer((request, response) => {
@@ -102,7 +105,7 @@ describe('an import or a revert that ends early', () => {
     await once(relay.listen(0, '127.0.0.1'), 'listening');
     atEnd(() => relay.close().closeAllConnections());
     const config = writeClusterFile([(relay.address() as AddressInfo).port]);
-    const program = surfstore([...args(config), '--timeout', '5s'], { env: { SURFSTORE_TOKEN: token } });
+    const program = surfstore([...args(config), '--timeout', timeout], { env: { SURFSTORE_TOKEN: token } });
     return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
   }
 
@@ -171,7 +174,8 @@ describe('an import or a revert that ends early', () => {
         await run('kv', 'import', fileOf(OLD, prefix));
         const flags = ['--delete-missing', prefix, '--transaction-keys', '2'];
         const args = (config: string) => ['kv', 'import', config, fileOf(NEW, prefix), ...flags];
-        const { status, stdout, stderr } = await runDisturbed(args, chosen, disturb);
+        const timeout = expected.status === EXPIRED ? '5s' : undefined;
+        const { status, stdout, stderr } = await runDisturbed(args, chosen, disturb, timeout);
         expect(status, stderr).to.equal(expected.status);
 
         const applied = TRANSACTIONS.slice(0, chosen + Number(expected.applied)).flat();

@@ -155,9 +155,9 @@ export class CoreHarness {
     if (write === undefined) throw new Error('nothing to persist');
     const { batch, messages } = write;
     this.storage.persist(batch, () => undefined);
-    const outcome = this.step({ type: 'persisted', batch: batch.number, last: batch.last });
+    // They leave first: with a fast disk, the step may complete a later write, which can truncate what they acknowledge.
     this.send(messages);
-    return outcome;
+    return this.step({ type: 'persisted', batch: batch.number, last: batch.last });
   }
 
   /** Makes the writes durable that are pending now. */
