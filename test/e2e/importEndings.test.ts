@@ -70,12 +70,15 @@ describe('an import or a revert that ends early', () => {
     expect(status, stderr).to.equal(hasChanges ? 0 : 1);
   }
 
-  async function fillStore() {
+  /** Leaves room for this many transactions of the import. */
+  async function fillStore(transactions: number) {
+    await run('kv', 'set', 'ballast/room', 'x'.repeat(1 + transactions * (long.length + 500)));
     const values = Array.from({ length: 100 }, (_, at) => [at, 'x'.repeat(15_000)] as const);
     const file = fileOf(Object.fromEntries(values), 'ballast/');
     expect((await run('kv', 'import', file, '--transaction-keys', '1')).stderr).to.include(
       'the store is full',
     );
+    await run('kv', 'delete', 'ballast/room');
   }
 
   /** Starts a command behind a relay, which hands the transactions from the chosen one on to `disturb`. */
@@ -151,8 +154,8 @@ describe('an import or a revert that ends early', () => {
     {
       name: 'a full store',
       expected: { status: 1, applied: false, confirmed: true },
-      disturb: ({ forward }: Attempt) => fillStore().then(() => forward()),
-      isAlone: true,
+      disturb: ({ forward }: Attempt) => forward(),
+      isFull: true,
     },
   ];
 
@@ -167,11 +170,12 @@ describe('an import or a revert that ends early', () => {
   afterEach(() => run('kv', 'delete', '--prefix', '', '--all'));
   after(stopEverything);
 
-  for (const { name, expected, disturb, isAlone } of endings)
+  for (const { name, expected, disturb, isFull } of endings)
     it(`gives true counts, and an undo that restores the keys, after ${name} at each transaction`, async () => {
       async function check(chosen: number) {
         const prefix = `p${chosen}/`;
         await run('kv', 'import', fileOf(OLD, prefix));
+        if (isFull) await fillStore(chosen);
         const flags = ['--delete-missing', prefix, '--transaction-keys', '2'];
         const args = (config: string) => ['kv', 'import', config, fileOf(NEW, prefix), ...flags];
         const timeout = expected.status === EXPIRED ? '5s' : undefined;
@@ -199,9 +203,9 @@ describe('an import or a revert that ends early', () => {
         await run('kv', 'set', `${prefix}theirs`, 'kept');
         if (counted.length > 0 || !expected.confirmed) await undo(stdout, applied.length > 0);
         expect(await exported(prefix)).to.equal(toExport({ ...OLD, theirs: 'kept' }, prefix));
-        if (isAlone) await run('kv', 'delete', '--prefix', 'ballast/');
+        if (isFull) await run('kv', 'delete', '--prefix', 'ballast/');
       }
-      if (isAlone) for (const chosen of TRANSACTIONS.slice(0, -1).keys()) await check(chosen);
+      if (isFull) for (const chosen of TRANSACTIONS.slice(0, -1).keys()) await check(chosen);
       else await Promise.all(TRANSACTIONS.map((_keys, chosen) => check(chosen)));
     });
 

@@ -3,9 +3,7 @@ import { delimiter } from 'node:path';
 import { expect } from 'chai';
 import { Tree, type Run } from '../support/sourceTree.js';
 
-describe('the npm scripts that run the build', function () {
-  this.timeout(180_000);
-
+describe('the npm scripts that run the build', () => {
   let tree: Tree;
   beforeEach(() => (tree = new Tree()));
   afterEach(() => tree.remove());

@@ -31,9 +31,7 @@ function stderrOf(runs: readonly Run[]): string {
   return runs.map(({ stderr }) => stderr).join('');
 }
 
-describe('run-server.sh', function () {
-  this.timeout(180_000);
-
+describe('run-server.sh', () => {
   let tree: Tree;
 
   beforeEach(() => {

@@ -34,7 +34,7 @@ describe('a folder of 10,000 files', () => {
     } finally {
       await rm(root, { recursive: true });
     }
-  }).timeout(180_000);
+  });
 });
 
 describe('a plan with more operations than a function can take arguments', () => {
@@ -42,5 +42,5 @@ describe('a plan with more operations than a function can take arguments', () =>
     const { store, a } = await twoMachines('classic', {});
     for (const name of Object.keys(manyFiles(150_000, 'f'))) store.write(name, '');
     expect((await a.sync({ isDryRun: true })).operations.length).to.equal(150_000);
-  }).timeout(120_000);
+  });
 });

@@ -15,9 +15,7 @@ function statesIn(stdout: string): number {
   return Number(/^([\d,]+) states, /m.exec(stdout)?.[1]?.replaceAll(',', ''));
 }
 
-describe('npm run explore', function () {
-  this.timeout(300_000);
-
+describe('npm run explore', () => {
   it('visits the same states of an election and a write with two workers as with one', () => {
     const [one = '', two = ''] = ['1', '2'].map((workers) => {
       const { status, stdout } = run('--terms 1 --entries 1 --memory 1024 --workers', workers);

@@ -18,9 +18,7 @@ function ruleBrokenBy(model: Partial<ClusterModel>, moves: string): string | und
   return replayTrace(modelWith({ disks: 'instant', ...model }), moves.split(' '), true).broken?.rule;
 }
 
-describe('model checker: lost disks, delayed messages and leadership transfers', function () {
-  this.timeout(120_000);
-
+describe('model checker: lost disks, delayed messages and leadership transfers', () => {
   for (const [start, processes] of [
     ['joining', 'voter 2, voter 1, voter 1, learner 1'],
     ['rebuilt', 'voter 5, voter 5, voter 1, voter 5'],

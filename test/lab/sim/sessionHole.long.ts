@@ -96,9 +96,7 @@ async function firstHole(
   throw new Error('no seed shows it');
 }
 
-describe('the first request of a session that is retried after the session was evicted', function () {
-  this.timeout(120_000);
-
+describe('the first request of a session that is retried after the session was evicted', () => {
   it('is applied twice by servers that treat it as a new session, and never by the production code', async () => {
     const restore = withTheHole();
     const seed = await firstHole().finally(restore);
