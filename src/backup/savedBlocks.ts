@@ -13,8 +13,16 @@ import type { BackupSummary } from './backupSummary.js';
 /** The number of blocks that are read or written at a time. */
 export const BLOCKS_AT_ONCE = 16;
 
+/** Why a block cannot be read: it has no file, or its file does not hold it. */
+export type BlockFault = 'missing' | 'corrupt';
+
 /** Errors that concern one block. Others, such as a missing permission, say nothing about the backup. */
-const LOST: ReadonlySet<string | undefined> = new Set(['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO']);
+const FAULTS: ReadonlyMap<string | undefined, BlockFault> = new Map([
+  ['ENOENT', 'missing'],
+  ['ENOTDIR', 'missing'],
+  ['EISDIR', 'corrupt'],
+  ['EIO', 'corrupt'],
+]);
 
 /** The result of reading the blocks of a backup. */
 export interface BlockCount {
@@ -49,26 +57,38 @@ export class SavedBlocks {
 
   /** The verified block, or undefined if it is missing or corrupt. */
   async read(hash: string): Promise<Buffer | undefined> {
+    const block = await this.readOrFault(hash);
+    return typeof block === 'string' ? undefined : block;
+  }
+
+  private async readOrFault(hash: string): Promise<Buffer | BlockFault> {
     try {
       const block = await readFile(this.pathOf(hash));
-      return keyOf(block) === hash ? block : undefined;
+      return keyOf(block) === hash ? block : 'corrupt';
     } catch (error) {
-      if (LOST.has(codeOf(error))) return undefined;
-      throw error;
+      const fault = FAULTS.get(codeOf(error));
+      if (fault === undefined) throw error;
+      return fault;
     }
   }
 
   /** Returns a function that tells which of some blocks are missing or corrupt, and that reads each block only once. */
-  verifier(signal?: AbortSignal): (hashes: readonly string[]) => Promise<ReadonlySet<string>> {
-    const isIntact = new Map<string, boolean>();
+  verifier(signal?: AbortSignal): (hashes: readonly string[]) => Promise<ReadonlyMap<string, BlockFault>> {
+    const outcomes = new Map<string, BlockFault | 'intact'>();
     return async (hashes) => {
-      const unread = hashes.filter((hash) => !isIntact.has(hash));
+      const unread = hashes.filter((hash) => !outcomes.has(hash));
       signal?.throwIfAborted();
       await this.forEach(unread, async (hash) => {
         signal?.throwIfAborted();
-        isIntact.set(hash, (await this.read(hash)) !== undefined);
+        const block = await this.readOrFault(hash);
+        outcomes.set(hash, typeof block === 'string' ? block : 'intact');
       });
-      return new Set(hashes.filter((hash) => isIntact.get(hash) === false));
+      const faults = new Map<string, BlockFault>();
+      for (const hash of hashes) {
+        const outcome = outcomes.get(hash);
+        if (outcome === 'missing' || outcome === 'corrupt') faults.set(hash, outcome);
+      }
+      return faults;
     };
   }
 

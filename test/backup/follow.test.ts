@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { mock } from 'node:test';
 import { expect } from 'chai';
@@ -207,6 +207,24 @@ describe('a continuous backup', () => {
     store.server.store.get = get;
     await store.follow();
     expect([readFileSync(blockPath('slow'), 'utf8'), await problems()]).to.deep.equal(['slow', []]);
+  });
+
+  it('reports a corrupt block as damage while an earlier block is late, and fetches it again after a restart', async () => {
+    await store.follow();
+    await store.stop();
+    const get = store.server.store.get.bind(store.server.store);
+    store.server.store.get = (hash) => (hash === hashOf('slow') ? new Promise(() => undefined) : get(hash));
+    await store.write('late', 'slow');
+    await store.write('f', 'saved');
+    await store.follow(Infinity, () => existsSync(blockPath('saved')));
+    await store.stop();
+    expect(await problems()).to.deep.equal([]);
+    writeFileSync(blockPath('saved'), 'sav');
+    expect((await problems()).map((problem) => problem.split(' ')[0])).to.deep.equal([blockPath('saved')]);
+    await store.follow(Infinity, () => true);
+    const saved = new SavedBlocks(store.directory);
+    await until('the block is repaired', async () => (await saved.read(hashOf('saved'))) !== undefined);
+    expect(await problems()).to.deep.equal([]);
   });
 
   it('lists a hash that never had a block as absent', async () => {

@@ -5,6 +5,7 @@ import { BackupError } from '../../protocol/backupFormat.js';
 import { EMPTY_BLOCK } from '../../protocol/hashLists.js';
 import { blocksOf } from '../../server/blocks/referencedBlocks.js';
 import { readFiles, summarizeBackup } from '../backupSummary.js';
+import type { BlockFault } from '../savedBlocks.js';
 import { blocksOfChange, type ChangeFile } from './changeFile.js';
 import { filesOf, type Period } from './periods.js';
 
@@ -19,6 +20,8 @@ export interface Lack {
   replacedBy?: Timestamp;
   /** The blocks that the backup should have. */
   readonly missing: Set<string>;
+  /** The blocks whose files exist, but do not hold them. */
+  readonly corrupt: readonly string[];
   /** The blocks that the cluster could not provide. They keep no moment from being restored. */
   readonly absent: Set<string>;
 }
@@ -33,7 +36,7 @@ export interface Contents {
 }
 
 /** Returns those of the blocks that the directory lacks. */
-type FindLacking = (hashes: readonly string[]) => Promise<ReadonlySet<string>>;
+type FindLacking = (hashes: readonly string[]) => Promise<ReadonlyMap<string, BlockFault>>;
 
 /** Reads the bases of a period, and its changes of files after the first intact base. */
 export async function readContents(listed: Period, findLacking: FindLacking): Promise<Contents> {
@@ -117,10 +120,11 @@ function lackOf(
   name: string,
   revision: number,
   hashes: string[],
-  lacking: ReadonlySet<string>,
+  lacking: ReadonlyMap<string, BlockFault>,
 ): Lack | undefined {
   const missing = new Set(hashes.filter((hash) => lacking.has(hash)));
-  return missing.size === 0 ? undefined : { name, revision, missing, absent: new Set() };
+  const corrupt = [...missing].filter((hash) => lacking.get(hash) === 'corrupt');
+  return missing.size === 0 ? undefined : { name, revision, missing, corrupt, absent: new Set() };
 }
 
 /** Clients do not always store the empty block, and no command needs it. */
@@ -142,14 +146,22 @@ export function completeRanges({ period: { bases, end }, lacks }: Contents): Mom
   return from === undefined ? ranges : [...ranges, [from, end.through]];
 }
 
-/** The lacks of the versions whose blocks the follower has saved once, so that the directory has lost them. */
+/**
+ * The lacks of the versions whose blocks the follower has saved once, so that the directory has lost them. A checkpoint
+ * names only some of those versions. A corrupt block was saved whatever the checkpoint says, because a block gets its
+ * name only when it is complete; the fetcher and the choice of a moment both rely on that.
+ */
 export function lostAmong({ period: { end }, lacks }: Contents): Lack[] {
   const [from, to] = end.recent ?? [];
   const isRecent = ({ revision, replacedBy }: Lack): boolean =>
     revision <= (to?.revision ?? 0) && (replacedBy?.revision ?? Infinity) > (from?.revision ?? 0);
+  const isCorrupt = ({ corrupt, missing }: Lack): boolean => corrupt.some((hash) => missing.has(hash));
   return lacks.filter(
     (lack) =>
       lack.missing.size > 0 &&
-      (lack.before === undefined || lack.revision <= completeOf(end).revision || isRecent(lack)),
+      (lack.before === undefined ||
+        lack.revision <= completeOf(end).revision ||
+        isRecent(lack) ||
+        isCorrupt(lack)),
   );
 }

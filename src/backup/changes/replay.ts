@@ -90,7 +90,9 @@ export async function replayComplete(selection: Selection, warn: Warn): Promise<
   const period = { ...selection.period, bases: usedBases };
   const saved = new SavedBlocks(period.directory);
   const contents = await readContents(period, (hashes) =>
-    Promise.resolve(new Set(hashes.filter((hash) => !existsSync(saved.pathOf(hash))))),
+    Promise.resolve(
+      new Map(hashes.filter((hash) => !existsSync(saved.pathOf(hash))).map((hash) => [hash, 'missing'])),
+    ),
   );
   const [, lastComplete] = completeRanges(contents).at(-1) ?? [];
   // If the base itself lacks a block, the reader reports that, because an earlier base would lose much more.
