@@ -29,6 +29,7 @@ export type Due = (readonly [string, number])[];
 /** When a key expires, by this server's monotonic clock. */
 interface Deadline {
   readonly key: string;
+  readonly ttlMs: number;
   readonly renewedAt: number;
   readonly atMs: number;
   readonly isExtended?: true;
@@ -82,7 +83,7 @@ export class ExpiryTimer {
   protected extend(leastMsFor: (ttlMs: number) => number): void {
     const nowMs = this.clock.now();
     for (const [key, deadline] of this.deadlines) {
-      const atMs = nowMs + leastMsFor(this.keys.expiring.get(key)?.ttlMs ?? 0);
+      const atMs = nowMs + leastMsFor(deadline.ttlMs);
       if (deadline.isExtended === true || deadline.atMs >= atMs) continue;
       const extended = { ...deadline, atMs, isExtended: true } as const;
       this.order.delete(deadline);
@@ -112,7 +113,8 @@ export class ExpiryTimer {
       this.deadlines.delete(key);
       return;
     }
-    const deadline = { key, renewedAt: expiry.renewedAt, atMs: this.clock.now() + expiry.ttlMs };
+    const { ttlMs, renewedAt } = expiry;
+    const deadline = { key, ttlMs, renewedAt, atMs: this.clock.now() + ttlMs };
     this.deadlines.set(key, deadline);
     this.order.add(deadline);
   }
@@ -145,7 +147,12 @@ export class ExpiryTimer {
     const nowMs = this.clock.now();
     const entries: Due[] = [];
     let chars = Infinity;
-    for (const { key, renewedAt, atMs } of this.order.from({ key: '', renewedAt: 0, atMs: -Infinity })) {
+    for (const { key, renewedAt, atMs } of this.order.from({
+      key: '',
+      ttlMs: 0,
+      renewedAt: 0,
+      atMs: -Infinity,
+    })) {
       if (atMs > nowMs) break;
       if (chars > ENTRY_CHARS) {
         if (entries.length === ENTRIES_AT_ONCE) break;

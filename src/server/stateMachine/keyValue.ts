@@ -304,7 +304,6 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
       install: () => {
         this.keys = this.observed(keys);
         this.past = pastLoader.history;
-        this.onExpiryChanged?.();
       },
     };
   }

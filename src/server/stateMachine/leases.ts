@@ -122,7 +122,6 @@ export class Leases implements StatePart<LeaseRecord> {
       install: () => {
         this.leases = leases;
         this.ids = ids;
-        this.onExpiryChanged?.();
       },
     };
   }

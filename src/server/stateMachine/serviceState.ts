@@ -304,6 +304,8 @@ export class ServiceState implements StateMachine<CommandResult> {
         files.install();
         keys.install();
         leases.install();
+        this.keys.onExpiryChanged?.();
+        this.leases.onExpiryChanged?.();
         sessions.install();
         epoch.install();
         level.install();
@@ -318,7 +320,10 @@ export class ServiceState implements StateMachine<CommandResult> {
     };
   }
 
-  /** The small parts stay, because the messages to the peers depend on the feature level. */
+  /**
+   * The small parts stay, because the messages to the peers depend on the feature level. The expiry timers are not told,
+   * because they would restart the time of every key and lease that the snapshot brings back.
+   */
   drop(): void {
     this.isDropped = true;
     for (const part of [this.files, this.keys, this.leases, this.changes.files, this.changes.keys])

@@ -101,6 +101,22 @@ describe('the expiry of keys', () => {
     expect(await server.after(400)).to.deep.equal(['put']);
   });
 
+  it('keeps the time of an unchanged key when the state is dropped to make room for a snapshot', async () => {
+    const server = new Server();
+    server.isLeader = false;
+    apply(server.state, expiring('unchanged'), expiring('renewed'));
+    const leader = copyOf(server.state);
+    apply(leader, transact({ key: 'renewed', ifRevision: 3, renew: true }));
+    server.state.drop();
+    await server.after(600);
+    install(server.state, allOf(leader.snapshot(200)), leader.lastApplied);
+    server.isLeader = true;
+    server.timer.reconsider();
+    expect(await server.after(399)).to.have.members(['unchanged', 'renewed']);
+    expect(await server.after(1)).to.deep.equal(['renewed']);
+    expect(await server.after(600)).to.deep.equal([]);
+  });
+
   it('counts from its start for the keys that are stored already', async () => {
     const server = new Server(revisedState(expiring('a')));
     expect(await server.after(999)).to.deep.equal(['a']);

@@ -5,6 +5,7 @@ import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js'
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';
+import { allOf, install } from '../stateMachine/serviceStates.js';
 
 const grant = (ttlMs: number): Command => ({ type: 'grantLease', id: '1', ttlMs });
 const renewal: Command = { type: 'renewLeases', ids: ['1'] };
@@ -98,6 +99,20 @@ describe('the expiry of leases', () => {
       server.elect();
       expect(await server.lifetime()).to.be.within(graceMs, graceMs + 250);
     });
+
+  it('keeps the time and the extension of a lease when the state is dropped to make room for a snapshot', async () => {
+    const server = await nearExpiry(10_000);
+    const { state } = server;
+    server.isLeader = false;
+    server.elect();
+    const chunks = allOf(state.snapshot(200));
+    state.drop();
+    server.clock.pass(250);
+    install(state, chunks, state.lastApplied);
+    server.isLeader = true;
+    server.timer.reconsider();
+    expect(await server.lifetime()).to.be.within(4_750, 5_000);
+  });
 
   it('extends a lease only once, even if another server won the first election', async () => {
     const server = await nearExpiry();
