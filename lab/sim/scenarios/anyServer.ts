@@ -53,6 +53,8 @@ export const anyServer: readonly Scenario[] = [
     setup: { servers: [3, 5], disk: { writeMinMs: 0.2, writeMaxMs: 2 } },
     async play(world) {
       await append(world, 1);
+      // After the bootstrap a follower may lag until the next heartbeat, and a commit would need the slow one.
+      await world.commit(world.ids.length);
       for (let sequence = 2; sequence < 8; sequence += 1) {
         const follower = world.random.pick(world.othersThan(await world.leader()));
         world.server(follower).disk.slownessMs = world.random.between(100, 400);
