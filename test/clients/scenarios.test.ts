@@ -438,6 +438,9 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
   },
 };
 
+/** A slow machine needs more than the default deadline for a crowd. */
+const PATIENT = { deadlineMs: 240_000 };
+
 describe('the clients in TypeScript and Python', () => {
   let cluster: Cluster;
   let admin: MetadataClient;
@@ -452,7 +455,7 @@ describe('the clients in TypeScript and Python', () => {
       flags: ['--tokens', file, ...slowElections],
       inProcess: true,
     });
-    admin = cluster.connect(MetadataClient, { token: tokens.admin });
+    admin = cluster.connect(MetadataClient, { ...PATIENT, token: tokens.admin });
     await admin.keepHistory({ files_bytes: 2 ** 22, keys_bytes: 2 ** 22 });
   });
   after(stopEverything);
@@ -467,10 +470,12 @@ describe('the clients in TypeScript and Python', () => {
         before(async () => {
           const [one, other] = cluster.addresses;
           a = await new Remote(driverOfA(), null).open('connect', [one], {
+            ...PATIENT,
             token: tokens.app,
             note: 'first é%',
           });
           b = await new Remote(driverOfB(), null).open('connect', [`http://${other}/RPC2`], {
+            ...PATIENT,
             token: `${tokens.app}\n`,
           });
         });
@@ -478,7 +483,7 @@ describe('the clients in TypeScript and Python', () => {
         for (const [title, scenario] of Object.entries(scenarios))
           it(title, () => scenario(a, b, `app/${(count += 1)}/`));
         const open: Surroundings['open'] = (addresses = cluster.addresses) =>
-          a.open('connect', [addresses], { token: tokens.app });
+          a.open('connect', [addresses], { ...PATIENT, token: tokens.app });
         if (first === second)
           for (const [title, scenario] of Object.entries(scenariosOfOne))
             it(title, () => scenario(a, `app/${(count += 1)}/`, { admin, open }));
