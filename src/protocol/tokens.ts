@@ -1,0 +1,50 @@
+// The tokens that a cluster replicates, and the calls that manage them. The calls need the level `peer`.
+import { hash } from 'node:crypto';
+
+/** The SHA-256 of a token, in lowercase hexadecimal. */
+export function digestOfToken(token: string): string {
+  return hash('sha256', token, 'hex');
+}
+
+/** A client's token in the replicated state. It never has the level `peer`. */
+export interface TokenRecord {
+  readonly digest: string;
+  /** Empty for a token without a name. Several tokens may share one. */
+  readonly name: string;
+  /** As the first word of a line of the tokens file, without the expiry. */
+  readonly permissions: string;
+  /** In milliseconds since 1970. */
+  readonly expires_at?: number;
+}
+
+/** `POST /tokens/add`. A digest that the cluster has is replaced, and one that it has revoked stays revoked. */
+export interface AddTokensRequest {
+  readonly tokens: readonly TokenRecord[];
+}
+
+/** `POST /tokens/remove` revokes these digests for ever, whether the cluster or a file has them. */
+export interface RemoveTokensRequest {
+  readonly digests: readonly string[];
+}
+
+/** A token of the cluster, or a line of the servers' files. */
+export interface ListedToken extends Omit<TokenRecord, 'digest'> {
+  /** Absent for the line with `*`, whose name is `*`, and for the line of a certificate. */
+  readonly digest?: string;
+  readonly in_cluster: boolean;
+  /** The servers whose file has the line. */
+  readonly in_files_of: readonly number[];
+  /** Only the line of a file can be listed although it is revoked. */
+  readonly revoked: boolean;
+  /** The latest use at any server that has answered, in milliseconds since 1970. */
+  readonly last_used_at?: number;
+}
+
+/** The answer of `POST /tokens`, which is linearizable. */
+export interface TokenList {
+  /** False while the feature level is too low, so that the other two calls fail with `levelTooLow`. */
+  readonly replicated: boolean;
+  readonly tokens: readonly ListedToken[];
+  /** The members whose file and uses are missing. */
+  readonly unanswered: readonly number[];
+}
