@@ -7,6 +7,7 @@ import { counted } from '../src/util/format.js';
 import { disableDebuggerSignal } from '../src/process/signals.js';
 import { dateText } from './format.js';
 import { findCluster } from '../src/cli/shared/clusterArgument.js';
+import { clusterFileIn, useFolderCredentials } from '../src/cli/shared/clusterFolder.js';
 import { parseServerAddresses } from '../src/client/cluster/addresses.js';
 import { ClientError } from '../src/client/cluster/errors.js';
 import { credentialsOf } from '../src/client/cluster/credentials.js';
@@ -70,6 +71,7 @@ function createProgram(): Command {
 
 /** @throws UsageError, ConfigError, ClientError */
 async function serversIn(config: string): Promise<CalledServer[]> {
+  useFolderCredentials(config);
   const credentials = credentialsOf();
   const called = (server: CalledServer & Endpoint): CalledServer => {
     const exposure = credentials.token === undefined ? undefined : exposureOf(server, credentials);
@@ -79,7 +81,7 @@ async function serversIn(config: string): Promise<CalledServer[]> {
   };
   const addresses = existsSync(config) ? undefined : parseServerAddresses(config);
   // `findCluster` would drop placeholder lines, but the monkey indexes the servers by id.
-  if (addresses === undefined) return readClusterFile(config).servers.map(called);
+  if (addresses === undefined) return readClusterFile(clusterFileIn(config)).servers.map(called);
   // The monkey's clients use TLS only if they have a CA certificate.
   if (addresses.some(({ isTls }) => isTls) && credentials.ca?.() === undefined)
     throw new UsageError("an https address needs SURFSTORE_CA, set to the cluster's CA certificate");

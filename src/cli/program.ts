@@ -16,7 +16,8 @@ import { arrangeHelp } from './help.js';
 import { SurfStoreCommand } from './surfstoreCommand.js';
 import { rememberCommand, startAdvice, withCluster } from './shared/advice.js';
 import { rememberTimeout } from './shared/defaultTimeout.js';
-import { clustersRead } from './shared/clusterArgument.js';
+import { clusterArgumentOf, clustersRead } from './shared/clusterArgument.js';
+import { useFolderCredentials } from './shared/clusterFolder.js';
 
 export const embedServer: typeof ServerCommand.embedServer = async (...args) =>
   (await import('./run/serverCommand.js')).embedServer(...args);
@@ -37,6 +38,7 @@ export async function createProgram(words: readonly string[] = []): Promise<Comm
     .enablePositionalOptions()
     .hook('preAction', (_program, command) => rememberCommand(command))
     .hook('preAction', (_program, command) => rememberTimeout(command))
+    .hook('preAction', (_program, command) => useFolderCredentials(clusterArgumentOf(command)))
     .exitOverride();
   await declareCommands(program, words);
   arrangeHelp(program);

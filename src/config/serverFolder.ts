@@ -8,6 +8,7 @@ import type { ServerOptions } from './options.js';
 /** The name of the servers' folder, beside the files that must stay with the administrator. */
 export const SERVERS_FOLDER = 'servers';
 export const CA_KEY_FILE = 'ca.key';
+export const ADMIN_FILE = 'admin.env';
 
 const DATA_SUFFIX = '-data';
 

@@ -19,6 +19,7 @@ import { serverNames } from '../../health/clusterSummary.js';
 import { evenVotersWarning } from '../../health/notes.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { currentMembers, findCluster, readCluster, type FoundMembers } from '../shared/clusterArgument.js';
+import { useFolderCredentials } from '../shared/clusterFolder.js';
 import { addOutputFlags, clientCommand, CommandError, print, warn, UsageError } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
 import { askListed, splitAmong } from '../shared/listedClusters.js';
@@ -271,6 +272,7 @@ async function withMembers(
   needs: AccessLevel,
   action: (client: SurfStoreClient, newest: ClusterMembers | undefined) => Promise<void>,
 ): Promise<void> {
+  if (needs === 'peer') useFolderCredentials(config, needs);
   const listed = await findCluster(config, deadlineMs);
   const [{ servers, newest }, reports] = await Promise.all([
     currentMembers(listed),

@@ -4,15 +4,13 @@ import type { Command } from 'commander';
 import { AddressError, parseAddress } from '../../config/address.js';
 import { pathWord } from '../../config/advice.js';
 import { addressOf, parseClusterFile } from '../../config/clusterFile.js';
-import { CA_KEY_FILE, pathsIn, SERVERS_FOLDER } from '../../config/serverFolder.js';
+import { ADMIN_FILE, CA_KEY_FILE, pathsIn, SERVERS_FOLDER } from '../../config/serverFolder.js';
 import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import { shellWord } from '../../util/shellWord.js';
 import { asCommandError, print, UsageError } from '../shared/command.js';
 import { CERTIFICATE_DAYS } from './certsCommand.js';
 import { generateToken } from './tokenCommand.js';
-
-const ADMIN_FILE = 'admin.env';
 
 export function setupCommand(program: Command): void {
   program

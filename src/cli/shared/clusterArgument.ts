@@ -1,4 +1,4 @@
-// The first argument of a client command: a cluster file, addresses of servers, or the default from the environment.
+// The first argument of a client command: a cluster file, a folder, addresses of servers, or the default from the environment.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
@@ -11,9 +11,10 @@ import { shellWord } from '../../util/shellWord.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { shown } from '../../config/savedText.js';
 import { sharedAddresses } from '../../wire/net/addressBook.js';
+import { clusterFileIn, isClusterFolder } from './clusterFolder.js';
 
 export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';
-export const CLUSTER_HELP = `cluster file, or HOST:PORT or URL of any server (default: $${CLUSTER_VARIABLE})`;
+export const CLUSTER_HELP = `cluster file, folder of setup, or HOST:PORT or URL of any server (default: $${CLUSTER_VARIABLE})`;
 
 /** How long a command without `--timeout` waits for an answer from the address that it was given. */
 export const FIND_MS = 3_000;
@@ -31,6 +32,11 @@ const clusterOmitted = new WeakSet<Command>();
 
 export const clustersRead = new Map<string, ClusterConfig>();
 
+/** The cluster of a command that calls one, once its arguments are parsed; otherwise empty. */
+export function clusterArgumentOf(command: Command): string {
+  return command.registeredArguments[0]?.description === CLUSTER_HELP ? String(command.processedArgs[0]) : '';
+}
+
 /**
  * Reads a cluster file for a command, with a line on stderr for each of its warnings. Later calls return the first
  * result, because a pipe from `<(...)` can be read only once.
@@ -40,7 +46,7 @@ export const clustersRead = new Map<string, ClusterConfig>();
 export function readCluster(config: string): ClusterConfig {
   const known = clustersRead.get(config);
   if (known !== undefined) return known;
-  const cluster = readClusterFile(config);
+  const cluster = readClusterFile(clusterFileIn(config));
   clustersRead.set(config, cluster);
   for (const warning of cluster.warnings ?? []) process.stderr.write(`surfstore: ${warning}\n`);
   return cluster;
@@ -135,11 +141,19 @@ export function withDefaultCluster(command: Command, operands: string[], escapeA
     return [cluster, ...operands];
   };
   if (needsNone)
-    return operands.length > 1 || (!isEscaped && isClusterFile(first)) ? operands : withCluster('CLUSTER');
+    return operands.length > 1 || (!isEscaped && (isClusterFile(first) || isSurelyFolder(first)))
+      ? operands
+      : withCluster('CLUSTER');
   const cluster = defaultCluster();
   const isShort = operands.length < declared.filter(({ required }) => required).length;
   if (cluster === '') {
-    if (!isShort || isClusterFile(first) || parseServerAddresses(first) !== undefined) return operands;
+    if (
+      !isShort ||
+      isClusterFile(first) ||
+      isClusterFolder(first) ||
+      parseServerAddresses(first) !== undefined
+    )
+      return operands;
     throw new ConfigError(
       'the cluster is missing: give a cluster file, or the HOST:PORT or URL of a server' +
         `${operands.length === 0 ? '' : `, before ${shown(first)}`}, or set ${CLUSTER_VARIABLE}`,
@@ -152,8 +166,10 @@ export function withDefaultCluster(command: Command, operands: string[], escapeA
   // A guess could write to the wrong cluster, or send the token to a wrong host. In `lock NAME -- COMMAND`, there is no doubt.
   if (isGiven === undefined && !(command.name() === 'lock' && escapeAt === 1))
     throw new ConfigError(
-      `${shown(first)} may be a server or a name, because ${CLUSTER_VARIABLE} is set: for a name, ${ESCAPE_ADVICE}; ` +
-        `for a server, begin the command with ${CLUSTER_VARIABLE}=${shellWord(first)}`,
+      `${shown(first)} may be a ${isClusterFolder(first) ? 'cluster' : 'server'} or a name, because ${CLUSTER_VARIABLE} is set: for a name, ${ESCAPE_ADVICE}; ` +
+        (isClusterFolder(first)
+          ? `for the folder, write ${shellWord(`./${first}`)}`
+          : `for a server, begin the command with ${CLUSTER_VARIABLE}=${shellWord(first)}`),
     );
   // A cluster file that is missing or mistyped would silently send the write to the default cluster.
   if (mayBeText && !isShort && !isEscaped && mayBeMeantAsCluster(command, operands, escapeAt))
@@ -195,7 +211,17 @@ export function mayBeCluster(text: string): boolean {
 
 /** Unlike {@link mayBeCluster}, false for a prefix such as `app/` that is also the name of a local folder. */
 export function looksLikeCluster(text: string): boolean {
-  return isClusterFile(text) || text.startsWith('/dev/') || parseServerAddresses(text) !== undefined;
+  return (
+    isClusterFile(text) ||
+    isSurelyFolder(text) ||
+    text.startsWith('/dev/') ||
+    parseServerAddresses(text) !== undefined
+  );
+}
+
+/** Beside a default cluster, `prod` may be a name as well as a folder, but `./prod` is a folder. */
+function isSurelyFolder(text: string): boolean {
+  return isClusterFolder(text) && (defaultCluster() === '' || /^\.{0,2}\/|^\.{1,2}$/.test(text));
 }
 
 function defaultCluster(): string {
@@ -204,7 +230,10 @@ function defaultCluster(): string {
 
 /** Undefined for text such as `user:42`, which may be an address or a name. */
 function namesCluster(text: string, mayBeText: boolean): boolean | undefined {
-  if (text === defaultCluster() || isClusterFile(text)) return true;
+  // A prefix such as `prod/` keeps its meaning in a directory that has a folder of that name.
+  if (mayBeText && text !== defaultCluster() && isClusterFolder(text) && !isSurelyFolder(text))
+    return text.endsWith('/') ? false : undefined;
+  if (text === defaultCluster() || isClusterFile(text) || isClusterFolder(text)) return true;
   // A pipe from `<(...)` can be read only once.
   if (mayBeText && text.startsWith('/dev/')) return true;
   const [address] = parseServerAddresses(text) ?? [];

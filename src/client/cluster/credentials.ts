@@ -23,6 +23,13 @@ export interface CredentialOptions {
   readonly ca?: string | undefined;
 }
 
+let defaults: CredentialOptions = {};
+
+/** For the command line: these credentials take the place of those in the environment. */
+export function setDefaultCredentials(credentials: CredentialOptions): void {
+  defaults = credentials;
+}
+
 /**
  * The credentials from these options, falling back to the environment.
  *
@@ -30,9 +37,13 @@ export interface CredentialOptions {
  */
 export function credentialsOf({ token, ca }: CredentialOptions = {}): Credentials {
   const { SURFSTORE_TOKEN = '', SURFSTORE_CA = '' } = process.env;
+  const caPath = ca ?? defaults.ca;
   return {
-    token: tokenOf(token ?? SURFSTORE_TOKEN, token === undefined ? 'SURFSTORE_TOKEN' : 'the option token'),
-    ca: authorityOf(ca ?? SURFSTORE_CA, ca === undefined ? 'SURFSTORE_CA' : 'the option ca'),
+    token: tokenOf(
+      token ?? defaults.token ?? SURFSTORE_TOKEN,
+      token === undefined ? 'SURFSTORE_TOKEN' : 'the option token',
+    ),
+    ca: authorityOf(caPath ?? SURFSTORE_CA, caPath === undefined ? 'SURFSTORE_CA' : 'the option ca'),
     protectsToken: true,
   };
 }
