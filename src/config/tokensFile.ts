@@ -5,12 +5,13 @@ import { ConfigError } from './clusterFile.js';
 import { WatchedFiles } from './watchedFiles.js';
 import { pathWord } from './advice.js';
 
-/** The levels of access. Each level includes those before it. */
-export const accessLevels = ['open', 'monitor', 'read', 'write', 'operate', 'peer'] as const;
+/** The levels of access. Each level includes those before it, except that `write` does not include `backup`. */
+export const accessLevels = ['open', 'monitor', 'read', 'backup', 'write', 'operate', 'peer'] as const;
 
 export type AccessLevel = (typeof accessLevels)[number];
 
 export function isAtLeast(level: AccessLevel, needs: AccessLevel): boolean {
+  if (level === 'write' && needs === 'backup') return false;
   return accessLevels.indexOf(level) >= accessLevels.indexOf(needs);
 }
 
@@ -29,6 +30,15 @@ export interface Principal {
   readonly name: string;
   /** As the history records it. Absent for a caller without a credential. */
   readonly author?: { readonly kind: 'token' | 'certificate' | 'unnamed-token'; readonly name: string };
+  /** The digest of its token, if the cluster can revoke that. So a peer has none. */
+  readonly digest?: string | undefined;
+}
+
+/** The holder of a token, which may have expired. */
+export interface Holder {
+  readonly principal: Principal;
+  /** In milliseconds since 1970. */
+  readonly expiresAt: number | undefined;
 }
 
 /** Every caller of a server without `--tokens`. */
@@ -40,6 +50,10 @@ export interface Tokens {
   readonly everybody: Principal;
   /** The token that this server sends to its peers: the first of that level. Undefined when there is only `peer *`. */
   readonly peerToken: string | undefined;
+  /** All tokens of that level, in order. */
+  readonly peerTokens: readonly string[];
+  /** The holders of tokens, by digest. So the time of a lookup reveals nothing about a token. */
+  readonly holders: ReadonlyMap<string, Holder>;
   /** The holders of client certificates, by common name. Only the etcd API and `/metrics` accept certificates. */
   readonly certified: ReadonlyMap<string, Principal>;
   /** The lines that grant something, in order. */
@@ -61,16 +75,28 @@ export interface Tokens {
 /** What may be shown of a line. */
 export interface TokenLine {
   readonly number: number;
+  /** Such as `line 3` if the line names nobody. */
   readonly name: string;
-  /** The first word, without the expiry. */
+  readonly isNamed: boolean;
+  /** The SHA-256 of its token. Absent for the line with `*`, and for the line of a certificate. */
+  readonly digest?: string | undefined;
+  /** The first word, without the mark of a digest and the expiry. */
   readonly permissions: string;
   /** In milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
 }
 
+/** A client's token as the cluster has it; see `protocol/tokens.ts`. */
+interface TokenRecord {
+  readonly digest: string;
+  readonly name: string;
+  readonly permissions: string;
+  readonly expires_at?: number;
+}
+
 interface Line extends Principal, TokenLine {
+  /** The second word: the token or its digest. */
   readonly token: string;
-  readonly isNamed: boolean;
   /** The line is for a client certificate, and `token` is its common name. */
   readonly isCertificate?: true;
 }
@@ -86,6 +112,14 @@ const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
 const GRANT_PART = /\b(?:keys|files)=/i;
 /** The expiry is part of the first word, so that a server which does not know it refuses the line instead of ignoring it. */
 const EXPIRY = /,expires=([^,]*)$/i;
+/** Precedes the expiry. A server that does not know the mark refuses the line, instead of taking the digest for the token. */
+const DIGEST_MARK = /,sha256$/i;
+const DIGEST = /^[0-9a-f]{64}$/;
+const UNKNOWN_LEVEL = 'its level is monitor, read, backup, write, operate or peer';
+const WRITE_ALL: readonly Grant[] = [
+  { right: 'write', of: 'keys', prefix: '' },
+  { right: 'write', of: 'files', prefix: '' },
+];
 const PLAIN_WORDS = /^[a-z]+(?:[-_.@][a-z]+)+$/;
 const CERTIFICATE_MARK = /^cert:/i;
 const MAKE_ONE = '`openssl rand -hex 16` makes one';
@@ -107,7 +141,7 @@ function modeWarnings(path: string): string[] {
 
 /**
  * Reads lines of `LEVEL TOKEN NAME`; the name may be left out, and `#` begins a comment. A limited token has its
- * permissions in place of the level. No message quotes a line: in a line that is wrong,
+ * permissions in place of the level, and `LEVEL,sha256` marks a digest in place of the token. No message quotes a line: in a line that is wrong,
  * any word may be a secret.
  *
  * @param source the name of the file, for messages
@@ -146,47 +180,119 @@ export function parseTokens(text: string, source: string): Tokens {
     warnings.push(
       `${source} lets everybody do everything: remove "peer *" when all servers and clients have tokens`,
     );
-  // Tokens are looked up by their digests, so the lookup time reveals nothing about a token.
+  const peerTokens = secret.filter(({ level }) => level === 'peer').map(({ token }) => token);
   const holders = new Map(
     secret.map((line) => [
-      digestOf(line.token),
+      line.digest ?? '',
       { principal: principalOf(line, everybody), expiresAt: line.expiresAt },
     ]),
   );
   return {
     everybody,
-    peerToken: secret.find(({ level }) => level === 'peer')?.token,
+    peerToken: peerTokens[0],
+    peerTokens,
+    holders,
     certified: new Map(certificates.map((line) => [line.token, principalOf(line, everybody)])),
-    lines: all.map(({ number, name, permissions, expiresAt }) => ({ number, name, permissions, expiresAt })),
-    digest: digestOf(
+    lines: all.map(({ number, name, isNamed, digest, permissions, expiresAt }) => ({
+      number,
+      name,
+      isNamed,
+      digest,
+      permissions,
+      expiresAt,
+    })),
+    digest: hash(
+      'sha256',
       all
         .map(({ permissions, expiresAt, token }) => JSON.stringify([permissions, expiresAt, token]))
         .sort()
         .join(),
+      'base64',
     ),
     hasSecrets: secret.length > 0,
     guessableLines,
     warnings,
     holderOf: (token) => {
-      const { principal, expiresAt } = holders.get(digestOf(token)) ?? {};
+      const { principal, expiresAt } = holders.get(digestOfToken(token)) ?? {};
       return expiresAt !== undefined && expiresAt <= Date.now() ? undefined : principal;
     },
   };
 }
 
+/** The line of the file for a client's token. It holds the digest, and not the token. */
+export function digestLineOf({ digest, name, permissions, expires_at }: TokenRecord): string {
+  const expiry =
+    expires_at === undefined ? '' : `,expires=${new Date(expires_at).toJSON().replace(/\.\d+Z$/, 'Z')}`;
+  return `${permissions},sha256${expiry} ${digest} ${name}`.trimEnd();
+}
+
+/** Why the cluster cannot have a token with this name and these permissions; undefined if it can. It quotes neither. */
+export function problemOfRecord({
+  name,
+  permissions,
+}: Pick<TokenRecord, 'name' | 'permissions'>): string | undefined {
+  const rights = /\s|^cert:|,expires=/i.test(permissions)
+    ? 'the permissions must be one word, without cert: and the expiry'
+    : rightsOf(permissions);
+  if (typeof rights === 'string') return rights;
+  if (rights.level === 'peer') return 'a token of level peer can only be in the file of tokens';
+  if (name.length > NAME_CHARS_MAX || /\p{Cc}/u.test(name) || !name.isWellFormed())
+    return `a name has up to ${NAME_CHARS_MAX} visible characters`;
+  if (name !== name.normalize().trim().replace(/\s+/g, ' ') || /(?:^| )#/.test(name))
+    return 'a name must be in Unicode form NFC, with single spaces between its words, none of which begins with #';
+  return undefined;
+}
+
+/** The holder of a token of the cluster. Permissions that this release does not know grant nothing. */
+export function holderOfRecord(record: TokenRecord, everybody: Principal): Holder {
+  const { digest, name, permissions, expires_at: expiresAt } = record;
+  const found = rightsOf(permissions);
+  const rights: Rights =
+    typeof found === 'string' || found.level === 'peer' ? { level: 'open', grants: [] } : found;
+  const line = { ...rights, digest, name: name === '' ? 'unnamed' : name, isNamed: name !== '' };
+  return { principal: principalOf(line, everybody), expiresAt };
+}
+
+type Rights = Pick<Principal, 'level' | 'grants'>;
+
+/** Parses a level, or a list of permissions by prefix. Returns the reason for invalid text. */
+function rightsOf(word: string): Rights | string {
+  if (!/^(?:read|write):/i.test(word) && !GRANT_PART.test(word)) {
+    const level = accessLevels.find((each) => each !== 'open' && each === word.toLowerCase());
+    return level === undefined ? UNKNOWN_LEVEL : { level, grants: [] };
+  }
+  const grants: Grant[] = [];
+  for (const part of word.split(',')) {
+    const grant = parseGrant(part);
+    if (typeof grant === 'string') return `permission ${grants.length + 1} is not valid: ${grant}`;
+    grants.push(grant);
+  }
+  return { level: 'open', grants };
+}
+
 function principalOf(
-  { level, grants: lineGrants, name, token, isNamed, isCertificate }: Line,
+  {
+    level,
+    grants: lineGrants,
+    name,
+    digest,
+    isNamed,
+    isCertificate,
+  }: Rights & Pick<Line, 'name' | 'digest' | 'isNamed' | 'isCertificate'>,
   everybody: Principal,
 ): Principal {
-  const grants = isAtLeast(level, 'write') ? [] : [...lineGrants, ...everybody.grants];
+  // No level below `operate` includes both `backup` and `write`.
+  const isBoth = level === 'backup' && everybody.level === 'write';
+  const grants = isAtLeast(level, 'write') ? [] : [...lineGrants, ...(isBoth ? WRITE_ALL : everybody.grants)];
   // The name outlasts a rotation of the token, which the number of a line may not.
-  const scope = isNamed ? `name ${name}` : `token ${digestOf(token)}`;
+  const scope = isNamed ? `name ${name}` : `token ${Buffer.from(digest ?? '', 'hex').toString('base64')}`;
   return {
-    level: isAtLeast(level, everybody.level) ? level : everybody.level,
+    level: isBoth || isAtLeast(level, everybody.level) ? level : everybody.level,
     grants,
     name,
     author: { kind: isCertificate === true ? 'certificate' : isNamed ? 'token' : 'unnamed-token', name },
     requestScope: grants.length > 0 ? scope : undefined,
+    digest: level === 'peer' ? undefined : digest,
   };
 }
 
@@ -203,8 +309,8 @@ function isGuessable(token: string): boolean {
   return PLAIN_WORDS.test(token) || new Set(token).size < DISTINCT_CHARS_MIN;
 }
 
-function digestOf(token: string): string {
-  return hash('sha256', token, 'base64');
+function digestOfToken(token: string): string {
+  return hash('sha256', token, 'hex');
 }
 
 /** Undefined for a line that is blank or a comment. */
@@ -214,22 +320,24 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   const commentAt = words.findIndex((word) => word.startsWith('#'));
   const [firstWord = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
   if (firstWord === '') return undefined;
-  const permissions = firstWord.replace(EXPIRY, '');
+  const marked = firstWord.replace(EXPIRY, '');
+  const permissions = marked.replace(DIGEST_MARK, '');
+  const isDigest = permissions !== marked;
   const end = EXPIRY.exec(firstWord)?.[1];
   const expiresAt = end === undefined ? undefined : Date.parse(end);
   if (expiresAt !== undefined && new Date(expiresAt).toJSON() !== end?.replace(/Z$/, '.000Z'))
     throw wrong('write the expiry as in write,expires=2030-01-31T00:00:00Z');
   const first = permissions.replace(CERTIFICATE_MARK, '');
-  const isLimited = /^(?:read|write):/i.test(first) || GRANT_PART.test(first);
-  const level = isLimited
-    ? 'open'
-    : accessLevels.find((each) => each !== 'open' && each === first.toLowerCase());
-  if (level === undefined) throw wrong(`${FORM}, and its level is monitor, read, write, operate or peer`);
-  const grants = (isLimited ? first.split(',') : []).map((part, at) => {
-    const grant = parseGrant(part);
-    if (typeof grant === 'string') throw wrong(`permission ${at + 1} is not valid: ${grant}`);
-    return grant;
-  });
+  const rights = rightsOf(first);
+  if (typeof rights === 'string') throw wrong(rights === UNKNOWN_LEVEL ? `${FORM}, and ${rights}` : rights);
+  const { level, grants } = rights;
+  if (isDigest && (level === 'peer' || first !== permissions))
+    throw wrong('the token of the servers and the line of a certificate cannot be a digest');
+  if (isDigest && !DIGEST.test(token ?? ''))
+    throw wrong(
+      'after sha256, the second word is the SHA-256 of the token, as 64 lowercase hexadecimal digits',
+    );
+  if (level === 'backup' && token === EVERYBODY) throw wrong('the line with * cannot have the level backup');
   if (end !== undefined && (level === 'peer' || token === EVERYBODY || first !== permissions))
     throw wrong('the token of the servers, the line with * and the line of a certificate cannot expire');
   if (first !== permissions) {
@@ -250,7 +358,7 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
       isCertificate: true,
     };
   }
-  if (isLimited && hasStraySpace(token ?? '', rest))
+  if (grants.length > 0 && !isDigest && hasStraySpace(token ?? '', rest))
     throw wrong(
       `the permissions must be one word, as in ${LIMITED_FORM}: write a space in a prefix as %20, choose a token that does not end with a slash, and a name that does not look like a token`,
     );
@@ -281,6 +389,7 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
     level,
     grants,
     token,
+    digest: token === EVERYBODY ? undefined : isDigest ? token : digestOfToken(token),
     name: name === '' ? `line ${number}` : name,
     isNamed: name !== '',
   };
@@ -334,18 +443,18 @@ function hasStraySpace(token: string, name: readonly string[]): boolean {
 
 function refuseAmbiguity(lines: readonly Line[], source: string): void {
   const firstLines = new Map<string, number>();
-  for (const { token, number } of lines) {
-    const first = firstLines.get(token);
+  for (const { token, digest = token, number } of lines) {
+    const first = firstLines.get(digest);
     if (first !== undefined)
       throw new ConfigError(`${source}:${number}: line ${first} has the same token; keep one of them`);
-    firstLines.set(token, number);
+    firstLines.set(digest, number);
   }
   for (const { name, number } of lines) {
     const words = name.split(' ');
     // A long word after a level is the token of a second line whose line break is missing.
     const isToken = (word: string, at: number): boolean =>
       word.length >= TOKEN_CHARS_MIN &&
-      (firstLines.has(word) || accessLevels.some((level) => words[at - 1]?.endsWith(level)));
+      (firstLines.has(digestOfToken(word)) || accessLevels.some((level) => words[at - 1]?.endsWith(level)));
     if (words.some(isToken))
       throw new ConfigError(
         `${source}:${number}: the name holds a token, and names are shown; add the missing line break, or shorten the name: ${FORM}`,

@@ -83,7 +83,11 @@ function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'>
     { connectionsMax: clientsMax, passedOnMax: forwardedMax },
     'connections are limited by the number of files that a process may open (ulimit -n)',
   );
-  const credentials = { ...trustOf(setup), token: () => setup.tokens?.current.peerToken };
+  const credentials = {
+    ...trustOf(setup),
+    token: () => setup.tokens?.current.peerToken,
+    alternatives: () => setup.tokens?.current.peerTokens ?? [],
+  };
   return { peers: new PeerNetwork(setup, members, shares, credentials), shares };
 }
 

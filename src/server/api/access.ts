@@ -35,6 +35,11 @@ interface Lookup {
   readonly holder: Principal | undefined;
 }
 
+/** Whether the calls that need this are logged with their author. */
+export function isAudited(needs: Needs): boolean {
+  return needs === 'operate' || needs === 'backup';
+}
+
 export function levelOf(needs: Needs): AccessLevel {
   if (needs === 'status') return 'monitor';
   return needs === 'prefix read' ? 'read' : needs === 'prefix write' ? 'write' : needs;

@@ -201,7 +201,7 @@ function historyOperations(service: HistoryService): JsonOperation[] {
     {
       ...ALL_CHANGES,
       parameter: 'query',
-      needs: 'operate',
+      needs: 'backup',
       members: ['after', 'timeline'],
       example: '{}',
       help: 'Takes {after, timeline} of the previous page, or {} to begin now, and gives {records, timestamps, revision, timeline, more}: every change of files and keys, in order.',

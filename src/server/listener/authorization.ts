@@ -2,7 +2,7 @@ import type { Principal } from '../../config/tokensFile.js';
 import { errorTable, ServiceError } from '../../protocol/errors.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import { type Access, refuse, markRefused, meets, type Needs } from '../api/access.js';
+import { type Access, isAudited, refuse, markRefused, meets, type Needs } from '../api/access.js';
 import { noteOf } from '../api/notes.js';
 import { isShortCall } from './beyondLimit.js';
 import type { RequestLevels, Route } from '../api/apis.js';
@@ -39,7 +39,7 @@ export class Authorization {
       refuse(call, verdict);
       return undefined;
     }
-    if (found?.needs === 'operate')
+    if (found !== undefined && isAudited(found.needs))
       this.access.audit(verdict, `${found.method} ${path}`, noteOf(call), call.connection);
     if (found !== undefined || target === undefined || this.access.allows(request.headers, 'peer'))
       return verdict;

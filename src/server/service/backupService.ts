@@ -45,7 +45,7 @@ export class BackupService {
     context: RequestContext,
     send: (begin: (cutOff: () => void) => BackupPieces) => void,
   ): Promise<void> {
-    requireLevel(context, 'operate');
+    requireLevel(context, 'backup');
     const { node, state } = this.replica;
     await this.log.linearizableRead(context);
     node.requireRunning();
@@ -78,7 +78,7 @@ export class BackupService {
 
   /** Makes this server forget that the cluster has a continuous backup, until a follower reports again. */
   async retire(context: RequestContext): Promise<void> {
-    requireLevel(context, 'operate');
+    requireLevel(context, 'backup');
     await this.replica.status?.backup?.retire();
   }
 

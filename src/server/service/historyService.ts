@@ -95,7 +95,7 @@ export class HistoryService {
     context: RequestContext,
     report?: BackupReport,
   ): Promise<AllChangesPage> {
-    requireLevel(context, 'operate');
+    requireLevel(context, 'backup');
     const { state } = this.replica;
     for (;;) {
       await this.log.linearizableRead(context);

@@ -130,18 +130,43 @@ export interface HttpExchange {
 }
 
 /**
- * An HTTP/1.1 client with keep-alive and, by default, one request per connection at a time. It never retries: if a pooled connection
+ * An HTTP/1.1 client with keep-alive and, by default, one request per connection at a time. It retries only with {@link Credentials.alternatives}: if a pooled connection
  * turns out to be closed, the request fails, because only the caller knows whether it is safe to resend.
  */
 export class HttpClient {
   private readonly pools = new Map<string, Pool>();
   private readonly open = new SlotMap<Exchange>();
+  private readonly accepted = new Map<string, string | undefined>();
   private isClosed = false;
 
   constructor(private readonly options: HttpClientOptions = {}) {}
 
   request(request: HttpRequest, done: HttpDone): HttpExchange {
-    const token = this.options.credentials?.token?.();
+    const tokens = this.options.credentials?.alternatives?.();
+    if (tokens === undefined || tokens.length < 2)
+      return this.send(request, this.options.credentials?.token?.(), done);
+    return this.sendWithAny(request, tokens, done);
+  }
+
+  /** Begins with the token that this server has accepted last. A request that gets 401 has had no effect. */
+  private sendWithAny(request: HttpRequest, tokens: readonly string[], done: HttpDone): HttpExchange {
+    const key = poolKeyOf(request);
+    const first = Math.max(0, tokens.indexOf(this.accepted.get(key) ?? ''));
+    const attempt = (count: number): HttpExchange => {
+      const token = tokens[(first + count) % tokens.length];
+      return this.send(request, token, (outcome) => {
+        const isRefused = outcome.status === 401;
+        if (!isRefused && outcome.status !== undefined) this.accepted.set(key, token);
+        if (isRefused && !attempts.isAborted && count + 1 < tokens.length)
+          attempts.current = attempt(count + 1);
+        else done(outcome);
+      });
+    };
+    const attempts = new Attempts(attempt(0));
+    return attempts;
+  }
+
+  private send(request: HttpRequest, token: string | undefined, done: HttpDone): HttpExchange {
     const key = poolKeyOf(request);
     let pool = this.pools.get(key);
     if (pool === undefined) {
@@ -189,6 +214,18 @@ function poolKeyOf(server: Endpoint): string {
   return server.isTls === true ? `https://${addressOf(server)}` : addressOf(server);
 }
 
+/** A request that may be repeated with another token. */
+class Attempts implements HttpExchange {
+  isAborted = false;
+
+  constructor(public current: HttpExchange) {}
+
+  abort(reason: string): void {
+    this.isAborted = true;
+    this.current.abort(reason);
+  }
+}
+
 /** One request and its response. */
 class Exchange implements HttpExchange {
   private readonly reader: ResponseReader;
@@ -228,7 +265,7 @@ class Exchange implements HttpExchange {
     this.token = token;
     this.timer = this.timerFor(timeoutMs, 'total');
     this.headTimer = this.timerFor(headMs, 'head');
-    const { after } = this.request;
+    const after = this.request.after instanceof Attempts ? this.request.after.current : this.request.after;
     const shared = after instanceof Exchange ? after.connection : null;
     if (shared?.endsWith(after) === true) this.run(shared);
     else this.pool.use(this);

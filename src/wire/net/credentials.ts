@@ -4,6 +4,8 @@ import { addressOf, type Endpoint } from './connections.js';
 export interface Credentials {
   /** The token of the next request; undefined for none. */
   readonly token?: (() => string | undefined) | undefined;
+  /** All tokens that a server may accept. A request that gets the status 401 is repeated with each of them. */
+  readonly alternatives?: (() => readonly string[]) | undefined;
   /** The CA certificates, in PEM, that the next connection trusts. If set, connections use TLS. */
   readonly ca?: (() => string) | undefined;
   /**

@@ -20,7 +20,7 @@ const HEADERS = { 'Content-Type': 'application/jsonl' };
  * `POST /admin/backup/retire` ends this server's warning about a continuous backup.
  */
 export class BackupHttp implements Route {
-  readonly needs = { 'GET /admin/backup': 'operate', [`POST ${RETIRE_PATH}`]: 'operate' } as const;
+  readonly needs = { 'GET /admin/backup': 'backup', [`POST ${RETIRE_PATH}`]: 'backup' } as const;
 
   constructor(private readonly service: BackupService) {}
 

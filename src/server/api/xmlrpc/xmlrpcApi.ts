@@ -14,7 +14,7 @@ import {
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
 import type { WaitKind } from '../../admission/waitPolicy.js';
-import { type Access, levelOf } from '../access.js';
+import { type Access, isAudited, levelOf } from '../access.js';
 import { noteOf } from '../notes.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
 import { anyArray, text } from './validate.js';
@@ -96,7 +96,7 @@ export class XmlRpcApi implements MethodDirectory {
     };
     const verdict = this.access?.check(call, method.needs, method.name) ?? UNRESTRICTED;
     if (verdict instanceof ServiceError) return translate(verdict);
-    if (method.needs === 'operate' || method.changesMembers === true) {
+    if (isAudited(method.needs) || method.changesMembers === true) {
       const shown = params
         .slice(0, method.parameters.length)
         .map((each) => (typeof each === 'object' ? '...' : each));

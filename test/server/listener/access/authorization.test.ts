@@ -175,7 +175,7 @@ describe('a server with tokens', () => {
       expect((await server.ask('GET /keys', [bearer('read')])).status).to.equal(200);
       const told = server.logLines.filter((line) => line.includes('the old tokens stay in use'));
       expect(told).to.have.length(1);
-      expect(told[0]).to.include('tokens:5: a line is');
+      expect(told[0]).to.include('tokens:6: a line is');
     });
   });
 

@@ -175,6 +175,7 @@ describe('every way into a server with tokens', () => {
       { name: 'a wrong token', level: undefined, headers: [bearer('nobody')] },
       { name: 'monitor as Bearer', level: 'monitor', headers: [bearer('monitor')] },
       { name: 'read as Basic', level: 'read', headers: [basic('read')] },
+      { name: 'backup as Bearer', level: 'backup', headers: [bearer('backup')] },
       { name: 'write as Bearer', level: 'write', headers: [bearer('write')] },
       { name: 'operate as Basic', level: 'operate', headers: [basic('operate')] },
       { name: 'peer as Bearer', level: 'peer', headers: [bearer('peer')] },

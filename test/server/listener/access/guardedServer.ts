@@ -21,6 +21,7 @@ export const ALL_TOKENS: readonly string[] = [
   `operate ${tokenOf('operate')} admin`,
   `peer ${tokenOf('peer')} servers`,
   `monitor ${tokenOf('monitor')} prometheus`,
+  `backup ${tokenOf('backup')} backups`,
 ];
 
 export function bearer(level: string): string {

@@ -13,7 +13,14 @@ import { join } from 'node:path';
 import { mock } from 'node:test';
 import { expect } from 'chai';
 import { ConfigError } from '../../../../src/config/clusterFile.js';
-import { parseTokens, watchedTokens } from '../../../../src/config/tokensFile.js';
+import { digestOfToken } from '../../../../src/protocol/tokens.js';
+import {
+  digestLineOf,
+  isAtLeast,
+  problemOfRecord,
+  parseTokens,
+  watchedTokens,
+} from '../../../../src/config/tokensFile.js';
 import { WatchedFiles } from '../../../../src/config/watchedFiles.js';
 import { until } from '../../../../lab/cluster/waiting.js';
 
@@ -45,6 +52,32 @@ describe('files of secrets', () => {
         expect(tokens.holderOf(other)).to.equal(undefined);
     });
 
+    it('admits the token of a digest, and not the digest', () => {
+      const digest = digestOfToken(TWO);
+      for (const permissions of ['write', 'write:keys=a/,read:files=*']) {
+        const record = { digest, name: 'my laptop', permissions, expires_at: Date.UTC(2999, 0) };
+        const tokens = parseTokens(PEER + digestLineOf(record), 'tokens');
+        expect(tokens.holderOf(TWO)?.name).to.equal('my laptop');
+        expect(tokens.holderOf(digest)).to.equal(undefined);
+        expect(tokens.lines[1]).to.include({ digest, permissions, expiresAt: record.expires_at });
+      }
+    });
+
+    it('gives the level backup to operate, and neither to write nor write to it', () => {
+      expect([isAtLeast('operate', 'backup'), isAtLeast('backup', 'read')]).to.deep.equal([true, true]);
+      expect([isAtLeast('write', 'backup'), isAtLeast('backup', 'write')]).to.deep.equal([false, false]);
+      const holder = parseTokens(`${PEER}write *\nbackup ${TWO}`, 'tokens').holderOf(TWO);
+      expect([holder?.level, holder?.grants.length]).to.deep.equal(['backup', 2]);
+    });
+
+    it('checks the name and the permissions of a token of the cluster', () => {
+      expect(problemOfRecord({ name: '', permissions: 'read:keys=a/' })).to.equal(undefined);
+      for (const permissions of ['peer', 'PEER', 'open', '', 'cert:read', 'read,sha256', 'read:keys=a b'])
+        expect(problemOfRecord({ name: 'a', permissions }), permissions).to.be.a('string');
+      for (const name of ['a\nb', ' a', 'a #b', 'x'.repeat(65), '\ud800'])
+        expect(problemOfRecord({ name, permissions: 'read' }), name).to.be.a('string');
+    });
+
     it('lets a holder do all that everybody may', () => {
       const tokens = parseTokens(`${PEER}write *\nread ${TWO}`, 'tokens');
       expect([tokens.everybody.level, tokens.holderOf(TWO)?.level]).to.deep.equal(['write', 'write']);
@@ -70,7 +103,13 @@ describe('files of secrets', () => {
       ['nothing but a comment', '# peer *', 'tokens has no tokens'],
       ['no peer', `operate ${ONE}`, 'tokens has no token of level peer'],
       ['a token alone', `${PEER}${TWO}`, 'tokens:2: a line is "LEVEL TOKEN NAME"'],
-      ['the level open', `${PEER}open ${TWO}`, 'its level is monitor, read, write, operate or peer'],
+      ['the level open', `${PEER}open ${TWO}`, 'its level is monitor, read, backup, write, operate or peer'],
+      ['the digest of a peer', `peer,sha256 ${digestOfToken(ONE)}`, 'cannot be a digest'],
+      ['the digest of a certificate', `${PEER}cert:read,sha256 ${digestOfToken(TWO)}`, 'cannot be a digest'],
+      ['a token in place of a digest', `${PEER}read,sha256 ${TWO}`, '64 lowercase hexadecimal'],
+      ['* in place of a digest', `${PEER}read,sha256 *`, '64 lowercase hexadecimal'],
+      ['a token and its digest', `${PEER}read,sha256 ${digestOfToken(ONE)}`, 'line 1 has the same token'],
+      ['backups for everybody', `${PEER}backup *`, 'cannot have the level backup'],
       ['a level alone', `${PEER}read # ${TWO}`, 'tokens:2: the token is missing'],
       ['a token twice', `${PEER}read ${ONE}`, 'tokens:2: line 1 has the same token'],
       ['* twice', 'peer *\nread *', 'tokens:2: line 1 has the same token'],
