@@ -146,6 +146,8 @@ function markOfCommand(text: string): string | undefined {
     case 'renewLeases':
     case 'revokeLease':
     case 'expireLeases':
+    case 'addTokens':
+    case 'revokeTokens':
     case undefined:
       return undefined;
   }

@@ -21,6 +21,7 @@ import type {
   NameSpace,
   Step,
 } from '../../src/protocol/records.js';
+import type { TokenRecord } from '../../src/protocol/tokens.js';
 import type { Txn } from '../../src/server/stateMachine/etcdTxn.js';
 import { ReferenceHistory } from './referenceHistory.js';
 import { byBytes, referenceTxn } from './referenceTxn.js';
@@ -90,6 +91,8 @@ export class Reference {
   readonly revisions = new Map<string, number>();
   readonly expiries = new Map<string, { readonly ttlMs: number; readonly renewedAt: number }>();
   readonly leases = new Map<string, { readonly ttlMs: number; readonly renewedAt: number }>();
+  readonly tokens = new Map<string, TokenRecord>();
+  readonly revoked = new Set<string>();
   /** What the last write at level 3 gave each key. */
   readonly attributes = new Map<string, Pick<KeyRecord, 'created' | 'version' | 'lease' | 'encoding'>>();
   readonly past = { files: new ReferenceHistory(), keys: new ReferenceHistory() };
@@ -167,6 +170,14 @@ export class Reference {
 
   private maintain(command: Maintenance, term: number): ChangeResult {
     if (isLevel3Maintenance(command)) return this.maintainAtLevel3(command);
+    if (command.type === 'addTokens' || command.type === 'revokeTokens') {
+      if (this.level < 7) return 'refused';
+      if (command.type === 'addTokens')
+        for (const token of command.tokens) this.tokens.set(token.digest, token);
+      else for (const digest of command.digests) this.revoked.add(digest);
+      for (const digest of this.revoked) this.tokens.delete(digest);
+      return 'applied';
+    }
     if (command.type === 'raiseLevel') {
       if (command.level <= this.level) return 'refused';
       const hadRevisions = this.level >= 2;
@@ -467,7 +478,7 @@ function isLevel3Step(step: Step): boolean {
 
 /** Whether the state is that of the reference. Of the sessions, only the number is compared. */
 export function isAsReference(state: ServiceState, reference: Reference): boolean {
-  const { files, keys, leases, sessions, epoch, level, revisions } = state;
+  const { files, keys, leases, sessions, tokens, epoch, level, revisions } = state;
   const wantedFiles = [...reference.files].map(([name, { version, hashList }]) => [
     name,
     version,
@@ -491,6 +502,8 @@ export function isAsReference(state: ServiceState, reference: Reference): boolea
   return (
     (reference.level < 3 || (past.files.matches(historyOf(files)) && past.keys.matches(historyOf(keys)))) &&
     sorted(heldLeases) === sorted([...reference.leases]) &&
+    sorted([...tokens.values()].map(membersOf)) === sorted([...reference.tokens.values()].map(membersOf)) &&
+    sorted([...tokens.revokedDigests()]) === sorted([...reference.revoked]) &&
     sessions.size === reference.sessions.length + reference.singles.length &&
     epoch.current === reference.epoch &&
     level.current === reference.level &&

@@ -1,7 +1,7 @@
 // A cluster's feature level says what its log and snapshots may contain. A `raiseLevel` entry raises it.
 
 /** The highest feature level that this release supports. */
-export const LEVEL = 6;
+export const LEVEL = 7;
 
 /** The lowest level at which this release serves. It is `LEVEL`, or one less in the release that adds a level. */
 export const LEVEL_MIN = 6;

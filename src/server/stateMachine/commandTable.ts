@@ -33,6 +33,7 @@ import {
   isWrite,
   writtenStep,
 } from './transactionSteps.js';
+import { tokenCommands } from './tokenCommands.js';
 import { runTxn } from './etcdTxnCommand.js';
 
 interface UpdateFile extends Deduplicated {
@@ -429,6 +430,7 @@ const definitions = [
   runTxn,
   ...historyCommands,
   ...leaseCommands,
+  ...tokenCommands,
 ] as const;
 
 /** A command in the log. */

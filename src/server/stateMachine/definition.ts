@@ -10,6 +10,7 @@ import type { ClusterLevel } from './level.js';
 import type { Revisions } from './revisions.js';
 import type { Sessions } from './sessions.js';
 import type { StoredValue } from './storedValue.js';
+import type { TokenTable } from './tokenTable.js';
 
 /** The parts of the replicated state, as a command sees them. */
 export interface CommandTarget {
@@ -17,6 +18,7 @@ export interface CommandTarget {
   readonly keys: ReplicatedKeys & { readonly history: ReplicatedHistory<StoredValue> };
   readonly leases: Leases;
   readonly sessions: Sessions;
+  readonly tokens: TokenTable;
   readonly epoch: CollectionEpoch;
   readonly level: ClusterLevel;
   readonly revisions: Revisions;

@@ -20,6 +20,8 @@ export const LEVEL_OF = {
   authors: 5,
   /** Long values beside their commands and snapshot records, as plain bytes. */
   attachments: 6,
+  /** The clients' tokens, and the digests of revoked ones. */
+  tokens: 7,
 } as const;
 
 /** The level in whose form a backup is written. A backup consists of lines of text, so it has no attachments. */

@@ -29,6 +29,7 @@ import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from '../../protocol/sizes.js';
 import type { StoredValue } from './storedValue.js';
+import { TokenTable, type TokenTableRecord } from './tokenTable.js';
 import { needsHistoryLevel } from './transactionSteps.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
@@ -38,8 +39,8 @@ export interface StateLimits {
 }
 
 /**
- * The replicated state: files and keys with their revisions and history, leases, client sessions, the block garbage
- * collection epoch, the feature level, and a checksum of all results.
+ * The replicated state: files and keys with their revisions and history, leases, client sessions, tokens, the block
+ * garbage collection epoch, the feature level, and a checksum of all results.
  */
 export class ServiceState implements StateMachine<CommandResult> {
   readonly files: FileMetadata;
@@ -48,6 +49,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   readonly revisions: Revisions;
   readonly changes: Readonly<Record<NameSpace, ChangeIndex>>;
   readonly sessions: Sessions;
+  readonly tokens = new TokenTable();
   readonly epoch = new CollectionEpoch();
   readonly results = new StateChecksums();
   readonly level: ClusterLevel;
@@ -94,9 +96,9 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.filesAt;
   }
 
-  /** The memory used by files, keys and leases, computed identically on all servers. */
+  /** The memory used by files, keys, leases and tokens, computed identically on all servers. */
   get bytes(): number {
-    return this.files.bytes + this.keys.bytes + this.leases.bytes;
+    return this.files.bytes + this.keys.bytes + this.leases.bytes + this.tokens.bytes;
   }
 
   /** The size of the removed names, which is limited separately. */
@@ -238,6 +240,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const records = chained([
       this.level.records(level),
       ...(this.level.has('checksums') ? [this.results.records()] : []),
+      this.tokens.records(),
       this.files.records(),
       this.keys.records(),
       this.sessions.records(),
@@ -262,6 +265,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const keys = this.keys.load();
     const leases = this.leases.load();
     const sessions = this.sessions.load();
+    const tokens = this.tokens.load();
     const epoch = this.epoch.load();
     const level = this.level.load();
     const results = this.results.load();
@@ -282,6 +286,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       else if (hasOneOf(record, 'removed')) addRemoved(record as RemovalRecord);
       else if (hasOneOf(record, 'history')) addPast(record as HistoryRecord);
       else if (hasOneOf(record, 'leaseId')) leases.add(record as LeaseRecord);
+      else if (hasOneOf(record, 'token', 'revoked')) tokens.add(record as TokenTableRecord);
       else throw new NewerVersionError('a record of the snapshot');
     }
     function* addInSlices(chunk: string): Sliced<void> {
@@ -315,14 +320,16 @@ export class ServiceState implements StateMachine<CommandResult> {
         removed.keys.install();
         this.applied = lastApplied;
         this.filesAt = lastApplied;
+        tokens.install();
         this.onApplied?.();
       },
     };
   }
 
   /**
-   * The small parts stay, because the messages to the peers depend on the feature level. The expiry timers are not told,
-   * because they would restart the time of every key and lease that the snapshot brings back.
+   * The small parts stay, because the messages to the peers depend on the feature level, and every call on the
+   * tokens. The expiry timers are not told, because they would restart the time of every key and lease that the
+   * snapshot brings back.
    */
   drop(): void {
     this.isDropped = true;

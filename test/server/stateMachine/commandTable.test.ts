@@ -6,6 +6,7 @@ import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 
+const DIGEST = 'a'.repeat(64);
 const GRANT = '{"type":"grantLease","id":"7","ttlMs":1000}';
 
 /** Each type as it appears in logs, and its label. Applied in this order, each takes effect. */
@@ -19,7 +20,7 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
     'l+=[1]',
   ],
   kvDelete: ['{"type":"kvDelete","key":"a"}', '-a'],
-  raiseLevel: ['{"type":"raiseLevel","level":4,"historyBytes":4096}', 'level 4'],
+  raiseLevel: ['{"type":"raiseLevel","level":7,"historyBytes":4096}', 'level 7'],
   dateDeletions: ['{"type":"dateDeletions","atMs":5}', 'date'],
   forgetFiles: ['{"type":"forgetFiles","deletedByMs":5,"names":["a","b"]}', 'forget 2'],
   transact: ['{"type":"transact","steps":[{"key":"t","value":1,"ttl_ms":1000}],"epoch":1}', 'transact 1'],
@@ -42,6 +43,11 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
     '{"type":"kvTxn","compare":[{"key":"a","target":"created","is":"=","operand":"0"}],"success":[{"put":"a","value":"b"},{"read":{"revision":0}}],"failure":[{"delete":{"key":"a","end":"b"}}]}',
     'txn 2',
   ],
+  addTokens: [
+    `{"type":"addTokens","tokens":[{"digest":"${DIGEST}","name":"ci","permissions":"read","expires_at":5}]}`,
+    'tokens',
+  ],
+  revokeTokens: [`{"type":"revokeTokens","digests":["${DIGEST}"]}`, 'tokens'],
 };
 
 describe('the table of commands', () => {
