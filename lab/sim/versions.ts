@@ -45,7 +45,16 @@ export function versionServingAt(
 ): ServerVersion {
   return ({ raft, transport, ...options }) => {
     const nowMs = (): number => host.clock.now();
-    const levels = new Levels({ raft, level, lowest, afterMs, silenceMs: SILENCE_MS, nowMs });
+    const raisesNewCluster = lowest === LEVEL_MIN;
+    const levels = new Levels({
+      raft,
+      level,
+      lowest,
+      afterMs,
+      raisesNewCluster,
+      silenceMs: SILENCE_MS,
+      nowMs,
+    });
     const listener: NodeListener = {
       ...options.listener,
       configurationChanged: (configuration) => levels.follow(configuration),

@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { promisify } from 'node:util';
 import type { Storage, StreamedSnapshot } from '../driver/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
-import { LEVEL_MIN } from '../protocol/levels.js';
+import { LEVEL, LEVEL_MIN } from '../protocol/levels.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
@@ -45,10 +45,12 @@ export function beginTimeline(state: ServiceState, { term, firstRevision, savedA
   const atLeast = firstRevision ?? revisionOfClock(state.revisions.current, savedAt);
   const command = encodeCommand(
     state.level.current < LEVEL_MIN
-      ? { type: 'raiseLevel', level: LEVEL_MIN, atLeast }
+      ? { type: 'raiseLevel', level: LEVEL, atLeast }
       : { type: 'beginTimeline', id: generateId(), atLeast },
   );
   state.apply({ term, index: state.lastApplied + 1, kind: 'command', command });
+  // The new cluster has no older release to return to. It begins from a snapshot, so the rise needs no entry.
+  state.level.raise(LEVEL);
   const epoch = state.epoch.load();
   epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
   epoch.install();

@@ -56,9 +56,9 @@ describe('recovering a directory', () => {
   beforeEach(() => (Date.now = () => NOW));
   afterEach(() => (Date.now = now));
 
-  it('raises a log of a lower level to level 6, with revisions from the clock', async () => {
+  it('raises a log of a lower level to the highest one, with revisions from the clock', async () => {
     const stored = directoryWith([put]);
-    expect((await recovered(stored)).level.current).to.equal(6);
+    expect((await recovered(stored)).level.current).to.equal(7);
     expect((await recovered(stored)).revisions.current).to.equal(1_000 * NOW);
   });
 
@@ -155,7 +155,7 @@ describe('recovering a directory', () => {
       },
     ];
     const { level, files, keys, leases, historyBytes } = await recovered(directoryWith(commands, 3), 100);
-    expect([level.current, leases.has('7'), historyBytes]).to.deep.equal([6, true, 0]);
+    expect([level.current, leases.has('7'), historyBytes]).to.deep.equal([7, true, 0]);
     expect(keys.recordOf('k')).to.include({ ...binary, revision: 100 });
     for (const { history } of [files, keys])
       expect(history.retention).to.include({ bytesMax: 50_000, compactionRevision: 100, completeAfter: 100 });

@@ -139,7 +139,7 @@ describe('restoring a backup', () => {
       '{"level":1},["gone",2,["0"],1798000000000],{"forgotten":3,"version":7},{"results":12345}';
     writeFileSync(file, sealed([header, `[${records}]`]));
     const { firstRevision } = await restore();
-    expect(await readOwner(path)).to.include({ format: 9 });
+    expect(await readOwner(path)).to.include({ format: 10 });
     const { state } = await contentOf(first, path);
     const restored = (JSON.parse(state.snapshot(Infinity).next().value ?? '') as object[]).filter(
       (record) => !Object.hasOwn(record, 'history'),
@@ -152,7 +152,7 @@ describe('restoring a backup', () => {
       restoredAt: firstRevision,
     };
     expect(restored.filter((record) => !Object.hasOwn(record, 'results'))).to.have.deep.members([
-      ...[{ level: 6 }, ['gone', 2, ['0'], 1798000000000], { forgotten: 3, version: 7 }],
+      ...[{ level: 7 }, ['gone', 2, ['0'], 1798000000000], { forgotten: 3, version: 7 }],
       ...[epoch, { revisions }],
     ]);
     expect(restored.filter((record) => Object.hasOwn(record, 'results'))).to.have.lengthOf(1);
@@ -165,7 +165,7 @@ describe('restoring a backup', () => {
     expect(firstRevision).to.be.within(1_000 * before, 1_000 * Date.now());
     for (const [server, directory] of directories) {
       const { state } = await contentOf(server, directory);
-      expect([state.level.current, state.revisions.current]).to.deep.equal([6, firstRevision]);
+      expect([state.level.current, state.revisions.current]).to.deep.equal([7, firstRevision]);
       const write = encodeCommand({
         type: 'transact',
         steps: [{ file: 'a', ifRevision: firstRevision, delete: true }],
@@ -223,7 +223,7 @@ describe('restoring a backup', () => {
       ({ file } = await old.save(dirname(file)));
       expect(readFileSync(file, 'utf8')).not.to.include('old secret');
       await restore({ firstRevision: 1_000 });
-      expect(await readOwner(path)).to.include({ format: 9 });
+      expect(await readOwner(path)).to.include({ format: 10 });
       const { state } = await contentOf(first, path);
       const empty = { compactionRevision: 1_000, completeAfter: 1_000, needsTimestamp: true };
       expect(state.files.history.retention).to.include({ ...empty, bytesMax: 50_000, forMs: 60_000 });
@@ -247,7 +247,7 @@ describe('restoring a backup', () => {
       saveAtLevel(3);
       expect((await readBackup(file)).state.level.current).to.equal(3);
       expect(await restore({ firstRevision: 1_000 })).to.include({ firstRevision: 1_000 });
-      expect(await readOwner(path)).to.include({ format: 9 });
+      expect(await readOwner(path)).to.include({ format: 10 });
       const { retention } = (await contentOf(first, path)).state.keys.history;
       expect(retention).to.include({ bytesMax: 50_000, forMs: 60_000, compactionRevision: 1_000 });
     });

@@ -34,7 +34,7 @@ describe('the first transaction of a new cluster', () => {
       });
       for (const id of cluster.ids)
         expect(await cluster.status(id)).to.deep.include({
-          clusterLevel: 6,
+          clusterLevel: 7,
           levelHeldBackBy: [],
           levelRisesInSeconds: -1,
         });

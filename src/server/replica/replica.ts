@@ -153,7 +153,7 @@ export function buildReplica(
     appendWindow: linkTimes.windowOf,
     isWatched: watched.has,
   };
-  const levels = levelsOf(setup, raft, state);
+  const levels = levelsOf(setup, raft, state, () => systemDefer(() => gate.raiseIfDue()));
   const checksums = new ChecksumComparison(state.results, log);
   const wallClock = new WallClock();
   const reports = peerReportsOf(state, checksums, elections, slowDisks, wallClock, memory, watched);
@@ -270,11 +270,17 @@ function peerReportsOf(
   });
 }
 
-function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: ServiceState): Levels {
+function levelsOf(
+  { options, log }: ServerSetup,
+  raft: RaftConfig,
+  { level }: ServiceState,
+  due: () => void,
+): Levels {
   return new Levels({
     raft,
     level,
     afterMs: options.levelAfter * 1000,
+    due,
     silenceMs: SILENT_TIMEOUTS * options.electionMaxMs,
     nowMs: () => performance.now(),
     firstRevision: raft.hasDirectory ? undefined : generateFirstRevision,

@@ -17,6 +17,10 @@ interface LevelOptions {
   readonly highest?: number;
   /** How long all servers must have supported the highest level before the cluster rises to it. */
   readonly afterMs: number;
+  /** Whether a new cluster gets the highest level without that wait. A model of an older release says no. @default true */
+  readonly raisesNewCluster?: boolean;
+  /** Called when a response has made the rise of a new cluster due. */
+  readonly due?: () => void;
   /** The longest expected interval between two responses from a healthy peer. */
   readonly silenceMs: number;
   readonly nowMs: () => number;
@@ -33,6 +37,9 @@ export class Levels {
   private readonly peers: PeerLevels;
   private readonly startedMs: number;
   private readonly fenced = new Set<NodeId>();
+  /** Whether this server has written the first entries of its cluster. */
+  private hasFounded = false;
+  private hasMetOlderPeer = false;
 
   constructor(private readonly options: LevelOptions) {
     const { raft, lowest = LEVEL_MIN, highest = LEVEL, silenceMs, nowMs } = options;
@@ -56,17 +63,24 @@ export class Levels {
    * See `RaftConfig.openingCommands`. If the log already holds such an entry that is not applied yet, this one has no
    * effect. Only a new durable cluster keeps a history by default: elsewhere, users may rely on an overwritten secret
    * being gone, or may have chosen their own budget.
+   *
+   * A majority suffices for a bootstrap, so a server that has not answered yet may run the last release. The cluster
+   * then begins at the lowest level, and rises with that answer. In memory, the first election has waited for every
+   * running server (rule M2), so the first entry has the final level.
    */
   readonly openingCommands = ({ isEmpty, isBootstrap, lastCommand }: OpenedLog): string[] => {
-    const { lowest: level } = this;
-    const bootstrap = [
-      encodeCommand({ type: 'raiseLevel', level, historyBytes: HISTORY_BYTES }),
-      encodeCommand({ type: 'keepHistory', files_for_ms: FILES_FOR_MS }),
-    ];
-    // The first leader may have failed between these two entries.
-    if (lastCommand === bootstrap[0]) return bootstrap.slice(1);
-    if (this.options.level.current >= level) return [];
-    if (isBootstrap) return bootstrap;
+    const { lowest, highest } = this;
+    const bootstrapAt = (level: number): string =>
+      encodeCommand({ type: 'raiseLevel', level, historyBytes: HISTORY_BYTES });
+    const keepHistory = encodeCommand({ type: 'keepHistory', files_for_ms: FILES_FOR_MS });
+    // The first leader may have failed between the two entries of a bootstrap.
+    const isHalfDone = [lowest, highest].some((level) => lastCommand === bootstrapAt(level));
+    this.hasFounded ||= isEmpty || isBootstrap || isHalfDone;
+    if (isHalfDone) return [keepHistory];
+    if (this.options.level.current >= lowest) return [];
+    const knowsAllPeers = isEmpty || (isBootstrap && this.heldBackBy.length === 0);
+    const level = knowsAllPeers && this.skipsWait ? highest : lowest;
+    if (isBootstrap) return [bootstrapAt(level), keepHistory];
     const atLeast = isEmpty ? this.options.firstRevision?.() : undefined;
     return [encodeCommand({ type: 'raiseLevel', level, ...(atLeast !== undefined && { atLeast }) })];
   };
@@ -84,6 +98,7 @@ export class Levels {
   /** On a leader: the time until the feature level is raised; undefined if it is already raised or is blocked. */
   get risesInMs(): number | undefined {
     if (!this.mayRise || this.heldBackBy.length > 0) return undefined;
+    if (this.skipsWait) return 0;
     const { afterMs, nowMs } = this.options;
     return Math.max(0, Math.max(this.peers.steadySinceMs, this.startedMs) + afterMs - nowMs());
   }
@@ -144,16 +159,23 @@ export class Levels {
     };
   }
 
+  /** A new cluster that has never had a server of an older release has none to return to. */
+  private get skipsWait(): boolean {
+    return this.hasFounded && !this.hasMetOlderPeer && this.options.raisesNewCluster !== false;
+  }
+
   private accepts(response: ResponseMessage): boolean {
     // A refusal may come from a server of another cluster.
     if (response.type === 'refusal') return true;
     this.peers.answered(response.from, this.noteLevel(response), this.options.nowMs());
+    if (this.skipsWait && this.risesInMs === 0) this.options.due?.();
     return !this.fenced.has(response.from);
   }
 
   /** Fences or readmits the sender, and returns its level. */
   private noteLevel({ from, sender }: Message): number {
     const level = sender?.level ?? 0;
+    if (level < this.highest) this.hasMetOlderPeer = true;
     if (level >= this.current) this.fenced.delete(from);
     else if (!this.fenced.has(from)) {
       this.fenced.add(from);

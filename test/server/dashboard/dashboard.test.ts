@@ -152,7 +152,7 @@ describe('dashboard: what is served under /ui/', () => {
   it('tells the logs of all servers, and rests when nobody looks', async () => {
     const { servers } = (await (await fetch(`${at}/ui/logs`)).json()) as ClusterLogs;
     expect(servers.map(({ log }) => [log?.role, log?.term, log?.entries[0]?.label])).to.deep.equal([
-      ['leader', 1, 'level 6'],
+      ['leader', 1, 'level 7'],
     ]);
     expect((await post('/ui/logs')).status).to.equal(405);
   });

@@ -109,7 +109,7 @@ describe('dashboard: the logs of all servers', () => {
     node.crash();
     const { entries, term, commitIndex, lifecycle, base } = shownLog(node);
     expect(entries.map(({ label }) => label)).to.deep.equal([
-      'level 6',
+      'level 7',
       'notes.txt v1',
       'x="a value that is much…',
     ]);

@@ -61,7 +61,13 @@ describe('surfstore.forgetDeleted', () => {
 describe('the notes of status on levels', () => {
   async function notesOf(...changes: readonly Partial<ServerStatus>[]): Promise<string[]> {
     const usual = asStatus((await new Service().call('status')) as ParsedValue);
-    const statuses = changes.map((change, id) => ({ ...usual, id, ...change }));
+    const statuses = changes.map((change, id) => ({
+      ...usual,
+      programLevel: 6,
+      clusterLevel: 6,
+      id,
+      ...change,
+    }));
     return levelNotes(statuses, statuses[0]);
   }
 

@@ -3,7 +3,7 @@ import { systemDefer } from '../../../src/driver/clock.js';
 import { RaftNode } from '../../../src/driver/raftNode.js';
 import type { Transport } from '../../../src/driver/transport.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
-import { LEVEL } from '../../../src/protocol/levels.js';
+import { LEVEL, LEVEL_MIN } from '../../../src/protocol/levels.js';
 import { FILES_FOR_MS, HISTORY_BYTES } from '../../../src/protocol/history.js';
 import type { KeyRecord } from '../../../src/protocol/records.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
@@ -12,7 +12,6 @@ import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js'
 import { encodePut } from '../../../lab/sim/commandTexts.js';
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import { generateId } from '../../../src/server/storage/dataDirectory.js';
-import { attachValues } from '../../../src/server/stateMachine/entry/forms.js';
 import { versionAt } from '../../../src/server/stateMachine/pastReads.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
@@ -48,6 +47,7 @@ class Leader {
       raft,
       level: state.level,
       lowest,
+      raisesNewCluster: lowest === undefined,
       afterMs,
       silenceMs: 2_000,
       nowMs: () => 0,
@@ -126,7 +126,7 @@ class Leader {
 describe('the first entry of a term', () => {
   it('raises a new cluster in memory to the level of this release, without a history', async () => {
     const leader = await Leader.elected({});
-    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['level 6', 'lease']]);
+    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['level 7', 'lease']]);
     expect(leader.budgets).to.deep.equal([0, 0]);
   });
 
@@ -174,7 +174,7 @@ describe('the first entry of a term', () => {
       const leader = await Leader.elected({ hasDirectory: true, storage });
       await leader.outcomeOf(encodePut('k', 3));
       const { state, budgets } = leader;
-      expect([state.level.current, ...budgets]).to.deep.equal([LEVEL, bytes, bytes]);
+      expect([state.level.current, ...budgets]).to.deep.equal([LEVEL_MIN, bytes, bytes]);
       const versions = [5, 6].map((revision) => versionAt(state, 'keys', 'k', revision).record());
       expect(versions.map((version) => (version as KeyRecord).value)).to.deep.equal([1, 2]);
     });
@@ -195,15 +195,15 @@ describe('the first entry of a term', () => {
 
 describe('a release that adds a feature level', () => {
   const lowest = LEVEL - 1;
-  const attached = attachValues({ type: 'kvPut', key: 'k', value: 'v'.repeat(2_000) }) ?? '';
+  const revoke = encodeCommand({ type: 'revokeTokens', digests: [] });
 
   it('keeps a command of that level out of the log beside an older server', async () => {
     const leader = await Leader.elected({ lowest, peers: [LEVEL, lowest], afterMs: 0 });
     await leader.node.read().promise;
     leader.gate.raiseIfDue();
-    const [result, log] = await leader.outcomeOf(attached);
-    expect(result).to.include('needs feature level 6, and the cluster is at level 5; it waits for server 2');
-    expect(log).to.deep.equal(['level 5']);
+    const [result, log] = await leader.outcomeOf(revoke);
+    expect(result).to.include('needs feature level 7, and the cluster is at level 6; it waits for server 2');
+    expect(log).to.deep.equal(['level 6']);
   });
 
   it('raises the level once all servers support it', async () => {
@@ -212,7 +212,46 @@ describe('a release that adds a feature level', () => {
       () => leader.state.level.current === LEVEL,
       () => leader.gate.raiseIfDue(),
     );
-    const [result, log] = await leader.outcomeOf(attached);
-    expect([result, log.slice(0, 2)]).to.deep.equal(['applied', ['level 5', 'level 6']]);
+    const [result, log] = await leader.outcomeOf(revoke);
+    expect([result, log.slice(0, 2)]).to.deep.equal(['applied', ['level 6', 'level 7']]);
+  });
+
+  for (const hasDirectory of [true, false]) {
+    const kind = hasDirectory ? 'with directories' : 'in memory';
+
+    it(`does not wait in a new cluster ${kind} whose servers all support it`, async () => {
+      const leader = await Leader.elected({ hasDirectory, peers: [LEVEL, LEVEL] });
+      await eventually(
+        () => leader.state.level.current === LEVEL,
+        () => leader.gate.raiseIfDue(),
+      );
+      expect((await leader.outcomeOf(revoke))[0]).to.equal('applied');
+      expect(leader.budgets[0]).to.equal(hasDirectory ? HISTORY_BYTES : 0);
+    });
+
+    it(`waits in a new cluster ${kind} that has had an older server`, async () => {
+      const peers = [lowest, lowest];
+      const leader = await Leader.elected({ hasDirectory, peers });
+      await leader.node.read().promise;
+      peers.fill(LEVEL);
+      for (let round = 0; round < 2; round += 1) await leader.node.read().promise;
+      leader.gate.raiseIfDue();
+      expect((await leader.outcomeOf(revoke))[0]).to.include('it rises in 10 s');
+    });
+  }
+
+  it('lets a server that has missed the bootstrap run the last release', async () => {
+    const leader = await Leader.elected({ hasDirectory: true, peers: [LEVEL] });
+    await leader.node.read().promise;
+    leader.gate.raiseIfDue();
+    expect((await leader.outcomeOf(revoke))[0]).to.include('it waits for server 2');
+  });
+
+  it('waits in a cluster that another process has founded', async () => {
+    const storage = await Leader.diskOf({ lowest }, grant);
+    const leader = await Leader.elected({ hasDirectory: true, peers: [LEVEL, LEVEL], storage });
+    await leader.node.read().promise;
+    leader.gate.raiseIfDue();
+    expect((await leader.outcomeOf(revoke))[0]).to.include('the cluster is at level 6');
   });
 });

@@ -33,6 +33,7 @@ class Watch {
   constructor(highest = LEVEL + 1) {
     this.levels = new Levels({
       raft: { id: 0, servers: [0, 1, 2] },
+      lowest: LEVEL,
       highest,
       ...{ level: this.level, afterMs: AFTER_MS, silenceMs: SILENCE_MS, nowMs: () => this.nowMs },
       fenced: (_peer, reason) => this.warnings.push(reason),
@@ -144,14 +145,16 @@ describe('an older release', () => {
     const watch = new Watch();
     expect(watch.ask(2, older)).to.have.property('response');
     watch.level.current = LEVEL + 1;
-    expect(watch.ask(2, older)).to.have.property('failure').that.includes('lacks feature level 7');
+    expect(watch.ask(2, older))
+      .to.have.property('failure')
+      .that.includes(`lacks feature level ${LEVEL + 1}`);
     expect(watch.ask(2, newer)).to.have.property('response');
   });
 
   for (const [level, kind] of [
     [1, 'level'],
     [2, 'level2'],
-    [6, 'level6'],
+    [7, 'level7'],
   ] as const)
     it(`gets the entry that raises the level to ${level} under a kind that it refuses`, async () => {
       const entry = {
