@@ -230,7 +230,7 @@ describe('a release that adds a feature level', () => {
     });
 
     it(`waits in a new cluster ${kind} that has had an older server`, async () => {
-      const peers = [lowest, lowest];
+      const peers = [lowest, LEVEL];
       const leader = await Leader.elected({ hasDirectory, peers });
       await leader.node.read().promise;
       peers.fill(LEVEL);
