@@ -1242,6 +1242,12 @@ paths:
             minimum: 5
             maximum: 1000
             default: 5
+        - name: only
+          in: query
+          description: Only the table of tokens, in the format `surfstore-tokens`.
+          schema:
+            type: string
+            enum: [tokens]
         - name: timeout_ms
           in: query
           description: How long the server looks for a majority.

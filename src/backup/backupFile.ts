@@ -39,8 +39,13 @@ export async function readBackup(path: string, name = path): Promise<Backup> {
 }
 
 /** Reads and verifies a whole file, line by line, and keeps none of its records. @throws BackupError */
-export async function readChunks(path: string, name: string, addChunk: AddChunk): Promise<BackupFrame> {
-  const reader = new BackupReader(name, addChunk);
+export async function readChunks(
+  path: string,
+  name: string,
+  addChunk: AddChunk,
+  format: BackupHeader['format'] = FORMAT,
+): Promise<BackupFrame> {
+  const reader = new BackupReader(name, addChunk, format);
   try {
     for await (const line of linesOf(path)) await reader.add(line);
   } catch (error) {
@@ -101,6 +106,7 @@ class BackupReader {
   constructor(
     private readonly name: string,
     private readonly addChunk: AddChunk,
+    private readonly format: BackupHeader['format'],
   ) {}
 
   /** @throws BackupError */
@@ -130,7 +136,7 @@ class BackupReader {
 
   private headerIn(line: string): BackupHeader {
     const header = objectIn(line);
-    if (header?.['format'] !== FORMAT)
+    if (header?.['format'] !== this.format)
       throw new BackupError('damaged', `${this.name} is not a backup of SurfStore, or is damaged at line 1`);
     if (header['version'] !== FORMAT_VERSION) this.unknownLine = 1;
     else if (!isCount(header['term']) || !isCount(header['index']))

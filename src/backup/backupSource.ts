@@ -20,6 +20,7 @@ import { HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { membersOf, questionTo, reasonIn } from '../wire/http/idleTimeoutRequest.js';
 import { type BackupSummary, summarizeBackup } from './backupSummary.js';
+import { readTokens, type SavedTokens } from './savedTokens.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
 /** If a server sends nothing for this long, the next server is tried. */
@@ -103,10 +104,12 @@ export class BackupSource {
    */
   async state(path: string): Promise<BackupSummary> {
     await this.rotation.preferReady(this.connection.pool);
-    const outcome = await this.fromAny((server) => this.download(server, path));
-    if (!Array.isArray(outcome)) return outcome;
-    const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';
-    throw new BackupError(kind, `no server can provide a backup: ${reasonsOf(outcome)}`);
+    return this.download(`level_max=${LEVEL}`, path, (name) => summarizeBackup(path, name));
+  }
+
+  /** Like {@link state}, for the tokens alone. */
+  tokens(path: string): Promise<SavedTokens> {
+    return this.download('only=tokens', path, (name) => readTokens(path, { name }));
   }
 
   /**
@@ -170,19 +173,29 @@ export class BackupSource {
         this.poll(server, { after, timeline }, report).catch(() => undefined);
   }
 
-  private async download(server: ServerInfo, path: string): Promise<BackupSummary | Failure> {
-    const answer = await this.receive(
-      questionTo(server, `/admin/backup?timeout_ms=${READ_MS}&level_max=${LEVEL}`),
-      path,
-    );
-    if (answer instanceof HttpError) return failureOf(answer);
-    if (answer.status !== 200) return failureOf(answer);
-    try {
-      return await summarizeBackup(path, `the backup of server ${server.id}`);
-    } catch (error) {
-      if (!(error instanceof BackupError) || error.kind !== 'damaged') throw error;
-      return new Failure('its answer is not a complete backup');
-    }
+  /** @param verify reads the file, and calls it by this name in messages */
+  private async download<T extends object>(
+    query: string,
+    path: string,
+    verify: (name: string) => Promise<T>,
+  ): Promise<T> {
+    const outcome = await this.fromAny<T>(async (server) => {
+      const answer = await this.receive(
+        questionTo(server, `/admin/backup?timeout_ms=${READ_MS}&${query}`),
+        path,
+      );
+      if (answer instanceof HttpError) return failureOf(answer);
+      if (answer.status !== 200) return failureOf(answer);
+      try {
+        return await verify(`the backup of server ${server.id}`);
+      } catch (error) {
+        if (!(error instanceof BackupError) || error.kind !== 'damaged') throw error;
+        return new Failure('its answer is not a complete backup');
+      }
+    });
+    if (!Array.isArray(outcome)) return outcome;
+    const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';
+    throw new BackupError(kind, `no server can provide a backup: ${reasonsOf(outcome)}`);
   }
 
   /** Writes synchronously, so that a slow disk applies backpressure to the server instead of filling memory here. */

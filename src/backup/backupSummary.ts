@@ -134,11 +134,13 @@ class RecordChecker {
  */
 function identify(record: object): string | undefined {
   if (Array.isArray(record)) return `file ${String(record[0])}`;
-  const { k, s, n, leaseId, removed, name } = record as Readonly<Record<string, unknown>>;
+  const { k, s, n, leaseId, token, revoked, removed, name } = record as Readonly<Record<string, unknown>>;
   if (typeof k === 'string') return `key ${k}`;
   if (Array.isArray(s)) return `session ${String(s[0])}`;
   if (Array.isArray(n)) return `request ${String(n[0])}`;
   if (typeof leaseId === 'string') return `lease ${leaseId}`;
+  if (token !== undefined || revoked !== undefined)
+    return `token ${String((token as { readonly digest?: unknown } | null | undefined)?.digest ?? revoked)}`;
   return typeof removed === 'string' && typeof name === 'string' ? `removed ${removed} ${name}` : undefined;
 }
 

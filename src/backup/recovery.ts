@@ -5,6 +5,7 @@ import { recoveredConfiguration } from '../raft/membership/configuration.js';
 import type { Identity, NodeId } from '../raft/types.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
+import type { TokenTable } from '../server/stateMachine/tokenTable.js';
 import { beginTimeline, type FirstSnapshot, firstSnapshot } from './newTimeline.js';
 
 /** What a recovered data directory holds. */
@@ -12,6 +13,7 @@ interface Recovery {
   readonly snapshot: FirstSnapshot;
   readonly identity: Identity;
   readonly firstRevision: number;
+  readonly tokens: TokenTable;
 }
 
 /**
@@ -47,6 +49,7 @@ export async function recoveryOf(
     snapshot: firstSnapshot(state, term, recoveredConfiguration(cluster, servers, server, directory)),
     identity: boundIdentity(directory, cluster),
     firstRevision: state.revisions.current,
+    tokens: state.tokens,
   };
 }
 

@@ -44,6 +44,8 @@ export interface AllChangesPage {
   readonly files_for_ms: number;
   /** Garbage collection may have removed the blocks of the versions that were written before this revision. */
   readonly collected: number;
+  /** The tokens have not changed after this revision. Absent if the cluster has never had or revoked one. */
+  readonly tokens_revision?: number;
 }
 
 /** Why the changes before a file are not recorded. */
@@ -80,6 +82,8 @@ export interface Base extends Timestamp {
 }
 
 export interface ChangesHeader extends Checkpoint {
+  /** 2 if the cluster has tokens, so that a release which would restore it without them refuses. @default 1 */
+  readonly version?: number;
   readonly number: number;
   /** Present unless the file continues the file before it. */
   readonly gap?: keyof typeof GAPS | undefined;

@@ -2,6 +2,8 @@
 import { createHash } from 'node:crypto';
 
 export const FORMAT = 'surfstore-backup';
+/** The format of a file that has the lines of a backup, but only the records of the tokens. */
+export const TOKENS_FORMAT = 'surfstore-tokens';
 export const FORMAT_VERSION = 1;
 
 /** The length of a line of records in UTF-16 units, unless a single record is longer: under a millisecond of work. */
@@ -9,7 +11,7 @@ export const CHUNK_CHARS = 32_768;
 
 /** The first line. */
 export interface BackupHeader {
-  readonly format: typeof FORMAT;
+  readonly format: typeof FORMAT | typeof TOKENS_FORMAT;
   readonly version: number;
   /** The version of the server that wrote it. */
   readonly program: string;

@@ -15,6 +15,8 @@ import { ifMissing } from '../savedBlocks.js';
 
 export const CHANGES_FOLDER = 'changes';
 export const CHANGES_FORMAT = { format: 'surfstore-changes', version: 1 } as const;
+/** The same lines, of a cluster that has tokens. */
+export const VERSION_WITH_TOKENS = 2;
 
 const NAME = /^\d{10}\.jsonl$/;
 const CHECKPOINT = '{"through":';
@@ -97,7 +99,7 @@ export class ChangeFile {
     const version = /^\{"format":"surfstore-changes","version":(\d+),/.exec(lines[0] ?? '')?.[1];
     if (lines.length === 0) return 'is empty';
     if (version === undefined) return 'is damaged at line 1, or is not a file of changes';
-    if (Number(version) > CHANGES_FORMAT.version)
+    if (Number(version) > VERSION_WITH_TOKENS)
       return `has format version ${version}, which only a newer version of SurfStore can read`;
     for (const [at, line] of lines.entries()) {
       if (at > 0 && !line.startsWith(CHECKPOINT)) continue;

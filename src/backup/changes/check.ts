@@ -7,6 +7,7 @@ import type { Progress } from '../../util/concurrency.js';
 import { timeOf } from '../backupDirectory.js';
 import { type Catalog, readCatalog } from '../catalog.js';
 import { namesText, SavedBlocks } from '../savedBlocks.js';
+import { readFollowedTokens } from '../savedTokens.js';
 import { changeNumbersIn, pruneMarkIn } from './changeFile.js';
 import { completeRanges, type Contents, lostAmong, readContents } from './contents.js';
 import { latestEntry } from './moments.js';
@@ -82,6 +83,7 @@ async function checkContents(catalog: Catalog, saved: SavedBlocks): Promise<Chec
     all.push(await readContents({ directory: catalog.directory, headers: [], bases, end }, verify));
   }
   const found = [...catalog.problems.map(({ text }) => text), ...all.flatMap((each) => each.problems)];
+  await readFollowedTokens(catalog.directory, (problem) => found.push(problem));
   const lacks = all
     .flatMap((contents) => contents.lacks)
     .filter(({ missing, absent }) => missing.size + absent.size > 0);

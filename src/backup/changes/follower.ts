@@ -25,8 +25,15 @@ import { readFiles } from '../backupSummary.js';
 import { type Catalog, otherClusterWarnings, readCatalog, replacementWarning } from '../catalog.js';
 import { openBlockStore, saveBackup } from '../save.js';
 import { blocksText, namesText, SavedBlocks } from '../savedBlocks.js';
+import { saveTokens } from '../savedTokens.js';
 import { BlockFetcher } from './blockFetcher.js';
-import { ChangeFile, changePathIn, CHANGES_FOLDER, firstNumberAt } from './changeFile.js';
+import {
+  ChangeFile,
+  changePathIn,
+  CHANGES_FOLDER,
+  firstNumberAt,
+  VERSION_WITH_TOKENS,
+} from './changeFile.js';
 import { ChangeWriter } from './changeWriter.js';
 import {
   completeMoments,
@@ -92,6 +99,8 @@ class Follower {
   private gap: ChangesHeader['gap'];
   /** Whether damage separates the last base from the present. */
   private isBaseCutOff = false;
+  /** The revision up to which this process has saved the tokens; undefined while the cluster has none. */
+  private tokensSavedAt: number | undefined;
   private confirmedAt = -Infinity;
   private hasWarnedOfRetention = false;
   /** The base that is being saved. A gap replaces the attempt, and its backup then stays an ordinary one. */
@@ -198,16 +207,19 @@ class Follower {
     if ('refusal' in page) {
       if (writer === undefined) throw new BackupError('failed', page.refusal);
       this.gap = page.kind === 'compacted' ? 'history' : 'cluster';
+      this.tokensSavedAt = undefined;
       return true;
     }
     if (page.files_for_ms === 0 && !this.hasWarnedOfRetention) this.options.warn(NO_RETENTION);
     this.hasWarnedOfRetention = page.files_for_ms === 0;
+    await this.tendTokens(page);
     if (writer === undefined) await this.beginAnew(page, askedAt);
     else if (finished.some((version) => version.revision < page.collected && lacksContents(version)))
       this.gap = 'collection';
     else {
       const isFull = writer.bytes >= FILE_BYTES || performance.now() - writer.createdAt >= FILE_MS;
-      const open = isFull ? await this.nextFile(writer) : writer;
+      const hidesTokens = this.tokensSavedAt !== undefined && writer.header.version !== VERSION_WITH_TOKENS;
+      const open = isFull || hidesTokens ? await this.nextFile(writer) : writer;
       const hasNews = page.records.length + page.timestamps.length + finished.length > 0;
       if (hasNews || base !== undefined || performance.now() - this.confirmedAt >= CONFIRM_MS)
         await this.record(open, page, finished, askedAt);
@@ -215,6 +227,13 @@ class Follower {
       return page.more;
     }
     return true;
+  }
+
+  /** Precedes the checkpoint of the page, so that a recorded moment never has a revocation that the directory lacks. */
+  private async tendTokens({ revision, tokens_revision: changedAt }: AllChangesPage): Promise<void> {
+    if (changedAt === undefined || changedAt <= (this.tokensSavedAt ?? -1)) return;
+    await saveTokens(this.source, this.directory);
+    this.tokensSavedAt = Math.max(changedAt, revision);
   }
 
   private async record(
@@ -266,7 +285,12 @@ class Follower {
 
   private async open(header: Omit<ChangesHeader, 'number'>): Promise<ChangeWriter> {
     const previous = this.writer;
-    const writer = await ChangeWriter.create(this.directory, { number: this.number + 1, ...header });
+    const version = this.tokensSavedAt !== undefined && { version: VERSION_WITH_TOKENS };
+    const writer = await ChangeWriter.create(this.directory, {
+      ...version,
+      number: this.number + 1,
+      ...header,
+    });
     this.writer = writer;
     this.number = this.number + 1;
     await previous?.close();

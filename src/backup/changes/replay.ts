@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type ChangeRecord, completeOf } from '../../protocol/allChanges.js';
-import { BackupError } from '../../protocol/backupFormat.js';
+import { BackupError, type BackupHeader } from '../../protocol/backupFormat.js';
 import type { JsonValue } from '../../protocol/command.js';
 import { referencedBlocks } from '../../server/blocks/referencedBlocks.js';
 import type { ServiceState } from '../../server/stateMachine/serviceState.js';
@@ -18,7 +18,8 @@ const UNKNOWN_LEASE_TTL_MS = 60_000;
 type Warn = (text: string) => void;
 
 /** A moment of a continuous backup. Its file and header are those of the base, with the moment's index and time. */
-export type RecordedBackup = Backup & Selection & { readonly file: string };
+export type RecordedBackup = Backup &
+  Selection & { readonly file: string; readonly baseHeader: BackupHeader };
 
 /** What the files of changes say about a revision, besides the changes. */
 interface Findings {
@@ -49,6 +50,7 @@ export async function replay(selection: Selection, warn: Warn): Promise<Recorded
     ...base,
     ...selection,
     header: { ...header, index: state.lastApplied, time },
+    baseHeader: header,
     absent: new Set([...base.absent, ...absent]),
   };
 }
@@ -118,7 +120,7 @@ export async function missingBlocks({ state, absent, period }: RecordedBackup): 
 }
 
 /** The newest base that is intact. */
-async function readBase(period: Period, warn: Warn): Promise<Omit<RecordedBackup, keyof Selection>> {
+async function readBase(period: Period, warn: Warn): Promise<Backup & { readonly file: string }> {
   const { directory, bases } = period;
   const file = join(directory, bases.at(-1)?.file ?? '');
   try {

@@ -10,6 +10,7 @@ import { extractBackup } from '../../backup/extract.js';
 import { FIRST_REVISION_MAX, describeTimeline } from '../../backup/newTimeline.js';
 import { pruneBackups } from '../../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../../backup/restore.js';
+import { adoptNewestTokens, describeTokens } from '../../backup/restoredTokens.js';
 import { saveBackup } from '../../backup/save.js';
 import { blocksText, namesUsing, SavedBlocks } from '../../backup/savedBlocks.js';
 import { blockLocationOf } from '../../config/bucketLocation.js';
@@ -338,13 +339,14 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
     if (flags.at === undefined && 'period' in backup)
       requireRevision(backup, backup.period.end.through.revision, '--at');
     if (isChosen) warn(foundText(backup));
+    const saved = await withProgress('reading the tokens', '', () => adoptNewestTokens(backup, warn));
     // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
     await makeDirectory(resolve(flags.dataDir));
     const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks, firstRevision };
-    const result = await withBlocks(backup.file, 'restoring', 'blocks', (saved) =>
-      restoreBackup(backup, saved, target),
+    const result = await withBlocks(backup.file, 'restoring', 'blocks', (savedBlocks) =>
+      restoreBackup(backup, savedBlocks, target),
     );
-    const { files, keys } = backup.state;
+    const { files, keys, tokens } = backup.state;
     if (result.lost.size > 0) warn(`restored without ${await blocksText([files.list()], result.lost)}`);
     if (backup.header.bucket && blocks === undefined)
       warn(
@@ -353,6 +355,11 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
     const content = contentText({ header: backup.header, files: files.size, keys: keys.size }, result.blocks);
     print(`restored ${content} as the new cluster ${result.cluster}`);
     print(describeTimeline(result.firstRevision));
+    for (const line of describeTokens(
+      tokens,
+      `after ${saved.file} was saved, at ${timeText(saved.header.time)},`,
+    ))
+      print(line);
     print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
     requireContents(
       await namesUsing([files.list()], result.absent),

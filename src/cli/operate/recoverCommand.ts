@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { type Command, Option } from 'commander';
 import { describeTimeline, writeFirstSnapshot } from '../../backup/newTimeline.js';
 import { recoveryOf } from '../../backup/recovery.js';
+import { describeTokens } from '../../backup/restoredTokens.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { StoredState } from '../../driver/storage.js';
@@ -71,6 +72,7 @@ async function run(
     const former = stored.identity?.cluster;
     if (typeof former === 'string') await retireMark(dataDir, former);
     print(describeTimeline(recovery.firstRevision));
+    for (const line of describeTokens(recovery.tokens, 'after the last entry of this directory')) print(line);
     print(withCluster(whatToDo(server.id, members.length)));
   } finally {
     await new Promise((resolve) => storage.close(resolve));

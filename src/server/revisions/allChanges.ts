@@ -67,6 +67,7 @@ export function* allChangesPage(
     forgotten: state.files.forgotten.forgotten,
     files_for_ms: forMs,
     collected: state.epoch.current === 0 ? 0 : completeAfter,
+    ...(!state.tokens.isEmpty && { tokens_revision: state.tokens.changedAt }),
   };
 }
 

@@ -1,8 +1,16 @@
 import type { SnapshotReader } from '../../driver/stateMachine.js';
-import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
+import {
+  type BackupHeader,
+  CHUNK_CHARS,
+  FORMAT,
+  FORMAT_VERSION,
+  Seal,
+  TOKENS_FORMAT,
+} from '../../protocol/backupFormat.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { partsOfText } from '../../util/slices/sliced.js';
 import type { StatusSource } from '../replica/statusSource.js';
+import { ChunkReader } from '../stateMachine/chunks.js';
 import { BACKUP_LEVEL } from '../stateMachine/features.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';
@@ -22,12 +30,15 @@ interface BackedUpReplica {
   readonly status?: Pick<StatusSource, 'memory' | 'backup'>;
 }
 
+type BackupPart = 'state' | 'tokens';
+
 /** Undefined marks a slice of work that has produced no output yet. */
 export type BackupPieces = Generator<Buffer | undefined, void, undefined>;
 
 /** Backups of the state, without the blocks. A backup reads the same copy-on-write view as snapshots do. */
 export class BackupService {
-  private inFlight = 0;
+  /** The tokens have a limit of their own, so that long backups do not delay the record of a revocation. */
+  private readonly inFlight: Record<BackupPart, number> = { state: 0, tokens: 0 };
 
   constructor(
     private readonly replica: BackedUpReplica,
@@ -44,26 +55,30 @@ export class BackupService {
   async take(
     context: RequestContext,
     send: (begin: (cutOff: () => void) => BackupPieces) => void,
+    part: BackupPart = 'state',
   ): Promise<void> {
     requireLevel(context, 'backup');
     const { node, state } = this.replica;
     await this.log.linearizableRead(context);
     node.requireRunning();
-    if (this.inFlight >= IN_FLIGHT_MAX)
+    if (this.inFlight[part] >= IN_FLIGHT_MAX)
       throw new ServiceError(
         'overloaded',
         `${IN_FLIGHT_MAX} backups are already in progress on this server; try again later`,
       );
     send((cutOff) => {
       // Both are taken synchronously, so that the header describes exactly this state.
-      const header = this.header();
-      const reader = state.frozenView(CHUNK_CHARS, BACKUP_LEVEL);
-      this.inFlight += 1;
+      const header = this.header(part);
+      const reader =
+        part === 'state'
+          ? state.frozenView(CHUNK_CHARS, BACKUP_LEVEL)
+          : new ChunkReader(state.tokens.records(), CHUNK_CHARS);
+      this.inFlight[part] += 1;
       let isReleased = false;
       const release = (): void => {
         if (isReleased) return;
         isReleased = true;
-        this.inFlight -= 1;
+        this.inFlight[part] -= 1;
         reader.return?.();
         unwatch?.();
       };
@@ -93,12 +108,12 @@ export class BackupService {
     finished();
   }
 
-  private header(): BackupHeader {
+  private header(part: BackupPart): BackupHeader {
     const { node, state } = this.replica;
     const { cluster, term } = node.status.core;
     const { program, bucket } = this.server;
     return {
-      format: FORMAT,
+      format: part === 'state' ? FORMAT : TOKENS_FORMAT,
       version: FORMAT_VERSION,
       program,
       time: new Date().toISOString(),

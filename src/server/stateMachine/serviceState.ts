@@ -29,7 +29,7 @@ import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from '../../protocol/sizes.js';
 import type { StoredValue } from './storedValue.js';
-import { TokenTable, type TokenTableRecord } from './tokenTable.js';
+import { isTokenTableRecord, TokenTable } from './tokenTable.js';
 import { needsHistoryLevel } from './transactionSteps.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
@@ -49,7 +49,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   readonly revisions: Revisions;
   readonly changes: Readonly<Record<NameSpace, ChangeIndex>>;
   readonly sessions: Sessions;
-  readonly tokens = new TokenTable();
+  readonly tokens = new TokenTable(() => this.revisions.current);
   readonly epoch = new CollectionEpoch();
   readonly results = new StateChecksums();
   readonly level: ClusterLevel;
@@ -286,7 +286,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       else if (hasOneOf(record, 'removed')) addRemoved(record as RemovalRecord);
       else if (hasOneOf(record, 'history')) addPast(record as HistoryRecord);
       else if (hasOneOf(record, 'leaseId')) leases.add(record as LeaseRecord);
-      else if (hasOneOf(record, 'token', 'revoked')) tokens.add(record as TokenTableRecord);
+      else if (isTokenTableRecord(record)) tokens.add(record);
       else throw new NewerVersionError('a record of the snapshot');
     }
     function* addInSlices(chunk: string): Sliced<void> {

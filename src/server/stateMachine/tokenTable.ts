@@ -20,6 +20,14 @@ export class TokenTable implements StatePart<TokenTableRecord> {
   private held = new SizedMap<HeldToken>(bytesOfHeld);
   private tokenCount = 0;
   private changes = 0;
+  private lastRevision = 0;
+
+  constructor(private readonly currentRevision: () => number = () => 0) {}
+
+  /** The revision of the last change, or of the snapshot that was loaded since. No command may use this. */
+  get changedAt(): number {
+    return this.lastRevision;
+  }
 
   /** Changes whenever the table does. It is local: it says nothing about another server, or after a restart. */
   get version(): number {
@@ -123,8 +131,14 @@ export class TokenTable implements StatePart<TokenTableRecord> {
 
   private noteChange(): void {
     this.changes += 1;
+    this.lastRevision = this.currentRevision();
     this.onChanged?.();
   }
+}
+
+/** Whether a record of a snapshot belongs to the table. Its loader validates the rest. */
+export function isTokenTableRecord(record: unknown): record is TokenTableRecord {
+  return typeof record === 'object' && record !== null && ('token' in record || 'revoked' in record);
 }
 
 export function isDigest(value: unknown): value is string {

@@ -3,6 +3,7 @@ import { Deadline } from '../../../driver/deadline.js';
 import { RETIRE_PATH } from '../../../protocol/backupReport.js';
 import { TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';
+import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { sliceQueue } from '../../../util/slices/sliceQueue.js';
 import type { BackupService, BackupPieces } from '../../service/backupService.js';
@@ -17,6 +18,7 @@ const HEADERS = { 'Content-Type': 'application/jsonl' };
 
 /**
  * `GET /admin/backup` streams a backup in slices between other work, and no faster than the client receives it.
+ * With `only=tokens`, it has nothing but the table of tokens.
  * `POST /admin/backup/retire` ends this server's warning about a continuous backup.
  */
 export class BackupHttp implements Route {
@@ -56,17 +58,23 @@ export class BackupHttp implements Route {
     const timeout = query.get('timeout_ms');
     // The caller may name the highest level that it reads.
     checkRange('level_max', Number(query.get('level_max') ?? BACKUP_LEVEL), BACKUP_LEVEL, 1_000);
+    const only = query.get('only');
+    if (only !== null && only !== 'tokens') throw new InputError('only must be "tokens"');
     const deadline = new Deadline(timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout)));
-    await this.service.take({ principal, caller: call, deadline }, (begin) => {
-      if (call.isGone || call.answersPrecondition({})) return;
-      call.beginReply(200, HEADERS);
-      if (call.request.method === 'HEAD') end(call);
-      else
-        this.send(
-          call,
-          begin(() => call.connection.destroy()),
-        );
-    });
+    await this.service.take(
+      { principal, caller: call, deadline },
+      (begin) => {
+        if (call.isGone || call.answersPrecondition({})) return;
+        call.beginReply(200, HEADERS);
+        if (call.request.method === 'HEAD') end(call);
+        else
+          this.send(
+            call,
+            begin(() => call.connection.destroy()),
+          );
+      },
+      only ?? 'state',
+    );
   }
 
   private send(call: HttpCall, pieces: BackupPieces): void {

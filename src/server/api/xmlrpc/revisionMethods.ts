@@ -77,7 +77,10 @@ function* valueIn(given: ParsedValue): Sliced<unknown> {
 
 /** A result, or its member of this name. Numbers that may exceed 32 bits become decimal strings. */
 function xmlOf(value: unknown, name = ''): XmlRpcValue {
-  if (['revision', 'oldest', 'before', 'replaced', 'collected'].includes(name) || name.endsWith('_for_ms'))
+  if (
+    ['revision', 'oldest', 'before', 'replaced', 'collected', 'tokens_revision'].includes(name) ||
+    name.endsWith('_for_ms')
+  )
     return String(value);
   if (typeof value === 'string') return nameToXml(value);
   if (typeof value !== 'object' || value === null) return value as XmlRpcValue;

@@ -5,12 +5,16 @@ import { SLICE_CHARS } from '../../../util/slices/sliced.js';
 import { definitionOf } from '../commandTable.js';
 import { decodeCommand } from './forms.js';
 
+/** Readers see labels, so such an entry must not be shown as text, even if it is long or invalid. */
+const ON_TOKENS = /^\{"type":"(?:add|revoke)Tokens"/;
+
 /** A short label for an entry: `x=7`, `notes.txt v2`, `no-op`. Text that is not a command is returned unchanged. */
 export function entryLabel({ kind, command }: Pick<Entry, 'kind' | 'command'>): string {
   if (kind === 'noop') return 'no-op';
   if (kind === 'configuration') return 'members';
   if (kind === 'cluster') return 'found';
   if (kind === 'admit') return 'admit';
+  if (ON_TOKENS.test(command)) return 'tokens';
   if (command.length > SLICE_CHARS) return longLabel(hasAttachments(command) ? peekHead(command) : command);
   const decoded = decodeCommand(command);
   return decoded === undefined ? command : definitionOf(decoded).label(decoded);
