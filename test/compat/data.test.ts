@@ -11,7 +11,7 @@ import { expect } from 'chai';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from '../../src/client/index.js';
-import { LEVEL } from '../../src/protocol/levels.js';
+import { LEVEL_MIN } from '../../src/protocol/levels.js';
 import { forEachOf } from '../../src/util/concurrency.js';
 import { Cluster, LONG_TIMEOUT_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
@@ -197,7 +197,7 @@ async function hasAll(cluster: Cluster, reading: Reading): Promise<void> {
     expect(await cluster.call(leader, 'getblock', [hash]), hash).to.deep.equal(Buffer.from(text));
   await expectAnswers(cluster, leader, present);
   await expectAnswers(cluster, leader, past);
-  expect(await cluster.status(leader)).to.include({ clusterLevel: LEVEL });
+  expect(await cluster.status(leader)).to.include({ clusterLevel: LEVEL_MIN });
 }
 
 /** Requests that are repeated get their first answers, whatever those were. */
@@ -219,7 +219,9 @@ async function allHave(cluster: Cluster, { files, keys, binaryKeys = 0, tail }: 
     await until(`server ${id} has all`, async () => {
       const status = await cluster.status(id);
       return (
-        status['files'] === files.length && status['keys'] === keyCount && status['clusterLevel'] === LEVEL
+        status['files'] === files.length &&
+        status['keys'] === keyCount &&
+        status['clusterLevel'] === LEVEL_MIN
       );
     });
 }

@@ -50,6 +50,7 @@ class Upgrade {
     say('all servers run the newer version');
     for (const id of cluster.ids) await this.change(id, older);
     say('all servers run the older version again');
+    this.context.bed.flags.push('--level-after', '0');
     for (const id of cluster.ids) await this.change(id, newer);
     await this.levelIs(LEVEL);
     await this.expectRevisions();
