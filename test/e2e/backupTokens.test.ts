@@ -36,7 +36,7 @@ describe('the tokens of a backup', () => {
   ];
 
   async function restoreWithLastRelease(path: string): Promise<{ status: unknown; stderr: string }> {
-    const program = new Program(process.execPath, [lastReleaseMain, ...restoring(path)]);
+    const program = new Program([process.execPath, lastReleaseMain, ...restoring(path)]);
     return { status: await program.closed, stderr: program.stderr };
   }
 
@@ -61,7 +61,7 @@ describe('the tokens of a backup', () => {
     store.apply({ type: 'addTokens', tokens: [{ ...token('expired'), expires_at: 1 }] });
     revoke('laptop');
     const { file } = await store.server.save(store.directory);
-    const dataDir = target.dataDirOf(0);
+    const dataDir = target.dataDir(0);
     expect(listedIn((await succeeds(...restoring(file, dataDir))).stdout)).to.deep.equal(['app']);
     const { stdout } = await succeeds(
       'recover',
@@ -146,7 +146,7 @@ describe('the tokens of a backup', () => {
     await succeeds('backup', 'check', store.directory);
   });
 
-  it('make release 1.0 refuse a backup that it restores without them', async () => {
+  it('make release 1.0 refuse a backup that it would restore without them', async () => {
     await store.follow();
     expect(await restoreWithLastRelease(store.directory)).to.include({ status: 0 });
     add('app');
