@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { realpath } from 'node:fs/promises';
 import { BackupError } from '../protocol/backupFormat.js';
 import type { TokenTable } from '../server/stateMachine/tokenTable.js';
+import { pushAll } from '../util/arrays.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import type { FoundBackup } from './backupAt.js';
@@ -57,7 +58,7 @@ async function laterTables(own: SavedTokens, damaged: Warn): Promise<SavedTokens
   const directory = dirname(await realpath(own.file).catch(() => own.file));
   const tables: SavedTokens[] = [];
   try {
-    tables.push(...(await readFollowedTokens(directory, damaged)));
+    pushAll(tables, await readFollowedTokens(directory, damaged));
     const backups = listBackups(directory)
       .flatMap(({ name, header, time }) => (header === undefined ? [] : { name, ...header, time }))
       .sort((a, b) => compare(b, a));

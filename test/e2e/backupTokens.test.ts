@@ -129,7 +129,7 @@ describe('the tokens of a backup', () => {
       const { file } = await store.server.save(store.directory);
       addForeignBackup(...records, { token: token('other') }, { revoked: digestOfToken('of a file') });
       const backup = await store.read(undefined, file);
-      await adoptNewestTokens(backup, expect.fail);
+      await adoptNewestTokens(backup, (warning) => expect.fail(warning));
       const { tokens } = backup.state;
       expect([...tokens.values()].map(({ name }) => name)).to.deep.equal(names);
       expect(tokens.get(digestOfToken('of a file'))).to.equal('revoked');

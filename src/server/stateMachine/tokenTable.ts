@@ -9,7 +9,7 @@ import { type PartLoader, recordsFrom, SnapshotError, type StatePart } from './s
 export const TOKENS_MAX = 100_000;
 
 /** The snapshot record of a token, or of a revoked digest. */
-export type TokenTableRecord = { readonly token: TokenRecord } | { readonly revoked: string };
+type TokenTableRecord = { readonly token: TokenRecord } | { readonly revoked: string };
 
 type HeldToken = TokenRecord | 'revoked';
 
