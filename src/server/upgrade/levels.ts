@@ -64,9 +64,8 @@ export class Levels {
    * effect. Only a new durable cluster keeps a history by default: elsewhere, users may rely on an overwritten secret
    * being gone, or may have chosen their own budget.
    *
-   * A majority suffices for a bootstrap, so a server that has not answered yet may run the last release. The cluster
-   * then begins at the lowest level, and rises with that answer. In memory, the first election has waited for every
-   * running server (rule M2), so the first entry has the final level.
+   * A majority suffices to begin a cluster, so a server that has not answered yet may run the last release. The cluster
+   * then begins at the lowest level, and rises with that answer.
    */
   readonly openingCommands = ({ isEmpty, isBootstrap, lastCommand }: OpenedLog): string[] => {
     const { lowest, highest } = this;
@@ -78,8 +77,7 @@ export class Levels {
     this.hasFounded ||= isEmpty || isBootstrap || isHalfDone;
     if (isHalfDone) return [keepHistory];
     if (this.options.level.current >= lowest) return [];
-    const knowsAllPeers = isEmpty || (isBootstrap && this.heldBackBy.length === 0);
-    const level = knowsAllPeers && this.skipsWait ? highest : lowest;
+    const level = this.skipsWait && this.heldBackBy.length === 0 ? highest : lowest;
     if (isBootstrap) return [bootstrapAt(level), keepHistory];
     const atLeast = isEmpty ? this.options.firstRevision?.() : undefined;
     return [encodeCommand({ type: 'raiseLevel', level, ...(atLeast !== undefined && { atLeast }) })];

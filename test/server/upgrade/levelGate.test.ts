@@ -124,9 +124,9 @@ class Leader {
 }
 
 describe('the first entry of a term', () => {
-  it('raises a new cluster in memory to the level of this release, without a history', async () => {
+  it('raises a new cluster in memory to the lowest level of this release, without a history', async () => {
     const leader = await Leader.elected({});
-    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['level 7', 'lease']]);
+    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['level 6', 'lease']]);
     expect(leader.budgets).to.deep.equal([0, 0]);
   });
 
