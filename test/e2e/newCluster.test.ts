@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('the first transaction of a new cluster', () => {
   afterEach(stopEverything);
@@ -32,6 +33,9 @@ describe('the first transaction of a new cluster', () => {
       expect(await post(2, '/records', { keys: ['k'] })).to.deep.include({
         keys: [{ name: 'k', revision, value: 1, created: revision, version: 1 }],
       });
+      // Without `--level-after`, the level rises as soon as the last server has answered.
+      for (const id of cluster.ids)
+        await until('the level has risen', async () => (await cluster.status(id))['clusterLevel'] === 7);
       for (const id of cluster.ids)
         expect(await cluster.status(id)).to.deep.include({
           clusterLevel: 7,
