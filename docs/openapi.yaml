@@ -1367,6 +1367,126 @@ paths:
             text/plain:
               schema:
                 type: string
+  /tokens:
+    post:
+      tags: [administration]
+      operationId: listTokens
+      summary: Lists the tokens of the cluster and of the files of its servers
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              properties:
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/reference/security.md.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [replicated, tokens, unanswered]
+                properties:
+                  replicated: { type: boolean, description: False while the feature level is below 7. }
+                  unanswered: { type: array, items: { type: integer } }
+                  tokens:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, permissions, in_cluster, in_files_of, revoked]
+                      properties:
+                        digest: { $ref: '#/components/schemas/TokenDigest' }
+                        name: { type: string }
+                        permissions: { type: string }
+                        expires_at: { type: integer, format: int64 }
+                        in_cluster: { type: boolean }
+                        in_files_of: { type: array, items: { type: integer } }
+                        revoked: { type: boolean }
+                        last_used_at: { type: integer, format: int64 }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /tokens/add:
+    post:
+      tags: [administration]
+      operationId: addTokens
+      summary: Adds or replaces tokens
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [tokens]
+              properties:
+                tokens:
+                  type: array
+                  minItems: 1
+                  maxItems: 200
+                  items:
+                    additionalProperties: false
+                    type: object
+                    required: [digest, name, permissions]
+                    properties:
+                      digest: { $ref: '#/components/schemas/TokenDigest' }
+                      name: { type: string, maxLength: 64 }
+                      permissions: { type: string, maxLength: 4096, example: write }
+                      expires_at:
+                        { type: integer, format: int64, minimum: 0, description: In milliseconds since 1970. }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/reference/security.md.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [applied]
+                properties:
+                  applied: { type: boolean }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /tokens/remove:
+    post:
+      tags: [administration]
+      operationId: removeTokens
+      summary: Revokes tokens for ever
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [digests]
+              properties:
+                digests:
+                  type: array
+                  minItems: 1
+                  maxItems: 200
+                  items: { $ref: '#/components/schemas/TokenDigest' }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/reference/security.md.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [applied]
+                properties:
+                  applied: { type: boolean }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
 components:
   securitySchemes:
     basic:
@@ -1501,6 +1621,10 @@ components:
           schema:
             type: string
   schemas:
+    TokenDigest:
+      description: The SHA-256 of a token.
+      type: string
+      pattern: '^[0-9a-f]{64}$'
     Session:
       type: object
       required: [clientId]

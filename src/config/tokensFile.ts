@@ -32,10 +32,14 @@ export interface Principal {
   readonly author?: { readonly kind: 'token' | 'certificate' | 'unnamed-token'; readonly name: string };
   /** The digest of its token, if the cluster can revoke that. So a peer has none. */
   readonly digest?: string | undefined;
+  /** Identifies its token or line in the record of uses; see {@link credentialOf}. */
+  readonly credential?: string;
 }
 
 /** The holder of a token, which may have expired. */
 export interface Holder {
+  /** Whether the token itself has the level `peer`. */
+  readonly isPeer: boolean;
   readonly principal: Principal;
   /** In milliseconds since 1970. */
   readonly expiresAt: number | undefined;
@@ -58,8 +62,11 @@ export interface Tokens {
   readonly certified: ReadonlyMap<string, Principal>;
   /** The lines that grant something, in order. */
   readonly lines: readonly TokenLine[];
-  /** Equal for two files that admit the same callers. It could confirm a guess of all tokens, so only peers get it. */
-  readonly digest: string;
+  /**
+   * Equal for two files that admit the same callers. It could confirm a guess of all tokens, so only peers get it.
+   * @param isInCluster whether the cluster has added or revoked a client's token, so that its line has no effect
+   */
+  digest(isInCluster: (digest: string) => boolean): string;
   /** False for a file that has only the line `peer *` and lines for certificates. */
   readonly hasSecrets: boolean;
   /** The numbers of the lines whose token can be guessed. */
@@ -165,6 +172,7 @@ export function parseTokens(text: string, source: string): Tokens {
     level,
     grants,
     name: EVERYBODY,
+    credential: EVERYBODY,
     requestScope: grants.length > 0 ? EVERYBODY : undefined,
   };
   const guessableLines = secret.filter(({ token }) => isGuessable(token)).map(({ number }) => number);
@@ -184,7 +192,7 @@ export function parseTokens(text: string, source: string): Tokens {
   const holders = new Map(
     secret.map((line) => [
       line.digest ?? '',
-      { principal: principalOf(line, everybody), expiresAt: line.expiresAt },
+      { principal: principalOf(line, everybody), expiresAt: line.expiresAt, isPeer: line.level === 'peer' },
     ]),
   );
   return {
@@ -201,14 +209,16 @@ export function parseTokens(text: string, source: string): Tokens {
       permissions,
       expiresAt,
     })),
-    digest: hash(
-      'sha256',
-      all
-        .map(({ permissions, expiresAt, token }) => JSON.stringify([permissions, expiresAt, token]))
-        .sort()
-        .join(),
-      'base64',
-    ),
+    digest: (isInCluster) =>
+      hash(
+        'sha256',
+        all
+          .filter(({ level, digest }) => level === 'peer' || digest === undefined || !isInCluster(digest))
+          .map(({ permissions, expiresAt, token }) => JSON.stringify([permissions, expiresAt, token]))
+          .sort()
+          .join(),
+        'base64',
+      ),
     hasSecrets: secret.length > 0,
     guessableLines,
     warnings,
@@ -250,7 +260,12 @@ export function holderOfRecord(record: TokenRecord, everybody: Principal): Holde
   const rights: Rights =
     typeof found === 'string' || found.level === 'peer' ? { level: 'open', grants: [] } : found;
   const line = { ...rights, digest, name: name === '' ? 'unnamed' : name, isNamed: name !== '' };
-  return { principal: principalOf(line, everybody), expiresAt };
+  return { principal: principalOf(line, everybody), expiresAt, isPeer: false };
+}
+
+/** What a line admits: the digest of a token, `cert:NAME`, or `*`. */
+export function credentialOf({ digest, permissions, name }: TokenLine): string {
+  return digest ?? (CERTIFICATE_MARK.test(permissions) ? `cert:${name}` : EVERYBODY);
 }
 
 type Rights = Pick<Principal, 'level' | 'grants'>;
@@ -293,6 +308,7 @@ function principalOf(
     author: { kind: isCertificate === true ? 'certificate' : isNamed ? 'token' : 'unnamed-token', name },
     requestScope: grants.length > 0 ? scope : undefined,
     digest: level === 'peer' ? undefined : digest,
+    credential: digest ?? `cert:${name}`,
   };
 }
 

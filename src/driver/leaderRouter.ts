@@ -1,7 +1,7 @@
 import { SlotMap, SLOTS_MAX } from '../util/slotMap.js';
-import type { ReadConfirmation } from '../raft/output.js';
+import type { ProposalReply, ReadConfirmation } from '../raft/output.js';
 import type { NodeId } from '../raft/types.js';
-import { ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
+import { RevokedTokenError, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import { errorOf } from '../util/errors.js';
 import type { PendingCall } from './pendingRequests.js';
 import type { RaftNode } from './raftNode.js';
@@ -15,10 +15,29 @@ import { EXTRA_CALLS, type Urgency } from './urgency.js';
  * effect; any other rejection ends the call.
  */
 export interface LeaderCalls<Result> {
-  /** @param waitMsMax how long the leader may still keep the write waiting for memory; see {@link LeaderBusyError} */
-  propose(leader: NodeId, command: string, waitMsMax?: () => number, urgency?: Urgency): PendingCall<Result>;
+  /**
+   * @param waitMsMax how long the leader may still keep the write waiting for memory; see {@link LeaderBusyError}
+   * @param tokens the digests of its clients' tokens; the leader refuses the write if one of them is revoked
+   */
+  propose(
+    leader: NodeId,
+    command: string,
+    waitMsMax?: () => number,
+    urgency?: Urgency,
+    tokens?: readonly string[],
+  ): PendingCall<Result>;
   /** ReadIndex: a committed index that a majority has confirmed since the call began. */
   readIndex(leader: NodeId, confirmation?: ReadConfirmation): PendingCall<number>;
+}
+
+/** Takes a server's own proposals: the node, or an object in front of it. */
+interface Gate<Result> {
+  propose(
+    command: string,
+    replyAfter: ProposalReply,
+    urgency: Urgency,
+    tokens?: readonly string[],
+  ): PendingCall<Result>;
 }
 
 /** A result, and whether an earlier attempt may already have taken effect. */
@@ -123,10 +142,9 @@ export class LeaderRouter<Result> {
   private waitingChars = 0;
   private isShuttingDown = false;
 
-  /** @param gate takes this server's own proposals: the node, or an object in front of it */
   constructor(
     private readonly node: RoutedNode<Result>,
-    private readonly gate: Pick<RaftNode<Result>, 'propose'>,
+    private readonly gate: Gate<Result>,
     private readonly calls: LeaderCalls<Result>,
     private readonly clock: Clock,
     private readonly limits: RouterLimits,
@@ -140,14 +158,15 @@ export class LeaderRouter<Result> {
     limit: TimeLimit,
     whenElsewhere?: WhenElsewhere,
     urgency: Urgency = 'none',
+    tokens?: readonly string[],
   ): PendingCall<RoutedResult<Result>> {
     return this.begin(
       { kind: 'write', whenElsewhere, urgency },
       limit,
       (target, waitMsMax) =>
         target === 'here'
-          ? this.gate.propose(command, 'commit', urgency)
-          : this.calls.propose(target, command, waitMsMax, urgency),
+          ? this.gate.propose(command, 'commit', urgency, tokens)
+          : this.calls.propose(target, command, waitMsMax, urgency, tokens),
       command,
     );
   }
@@ -429,5 +448,5 @@ function openKindOf({ kind }: ServiceError): ErrorKind {
 /** Whether a retry would fail in the same way, or would leave no time for another refusal. */
 function isFinal(error: ServiceError, leftMs: number): boolean {
   if (error instanceof LeaderBusyError) return leftMs <= RETRY_MS + REFUSAL_MS;
-  return error.kind === 'overloaded' || error.kind === 'levelTooLow';
+  return error.kind === 'overloaded' || error.kind === 'levelTooLow' || error instanceof RevokedTokenError;
 }

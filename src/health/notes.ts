@@ -149,7 +149,7 @@ function notesOfResources(sample: Sample): string[] {
   return notes;
 }
 
-/** Names the servers that differ from the most others: a token that was removed may still be valid there. */
+/** Names the servers that differ from the most others: a line that was removed may still be valid there. Lines that the cluster has imported or revoked are not compared. */
 function notesOfTokens(up: readonly Sample[]): Note[] {
   const reports = (one: Sample, other: Sample): boolean =>
     one.concerns.differingTokenPeers.includes(other.id);
@@ -246,6 +246,10 @@ export function warningsOf(
       `a token of ${names} can be guessed: replace it in line ${[...new Set(all.flatMap(({ concerns }) => concerns.guessableTokenLines))].join(', ')} of the tokens file`,
   );
   warn(
+    ({ concerns }) => concerns.expiringTokens !== undefined,
+    (_names, all) => expiringTokensText(all),
+  );
+  warn(
     ({ concerns }) => !concerns.isFetchingBlocks && concerns.blocksMissing > 0,
     (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
   );
@@ -314,6 +318,19 @@ function recentUnplanned(elections: readonly ClusterElection[], nowMs: number): 
 
 function certificateDays({ concerns, atMs }: Sample): number {
   return ((concerns.certificateEndsAtMs ?? Infinity) - atMs) / DAY_MS;
+}
+
+function expiringTokensText(samples: readonly Sample[]): string {
+  const texts = samples
+    .flatMap(({ concerns, atMs }) =>
+      (concerns.expiringTokens ?? []).map((token) => ({
+        name: token.name,
+        days: (token.atMs - atMs) / DAY_MS,
+      })),
+    )
+    .sort((one, other) => one.days - other.days)
+    .map(({ name, days }) => `${name === '' ? 'one without a name' : name} ${daysText(days)}`);
+  return `tokens that are in use expire (${[...new Set(texts)].join(', ')}): give their clients new ones, and remove these`;
 }
 
 function daysText(days: number): string {

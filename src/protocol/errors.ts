@@ -81,6 +81,13 @@ export class ServiceError extends Error {
   }
 }
 
+/** The cluster has revoked the caller's token; nothing was done. */
+export class RevokedTokenError extends ServiceError {
+  constructor() {
+    super('notAllowed', 'the token was revoked; ask for a new one');
+  }
+}
+
 /** The refusal of a write for which the store has no room. */
 export function storeFull(limit: StoreLimit, explanation: string): ServiceError {
   return new ServiceError('overloaded', explanation, null, limit);

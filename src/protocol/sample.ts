@@ -113,6 +113,8 @@ export interface AlertConditions {
   readonly differingTokenPeers: readonly number[];
   /** The lines of the token file that hold a guessable token. */
   readonly guessableTokenLines: readonly number[];
+  /** The first tokens to expire soon among those in use at this server. Absent if there are none. */
+  readonly expiringTokens?: readonly ExpiringToken[];
   /** The number of recent leader changes that were not leadership transfers. */
   readonly recentLeadersLost: number;
   readonly clusterLevel: number;
@@ -126,6 +128,13 @@ export interface AlertConditions {
   readonly exhaustedBudgets: readonly string[];
   /** Absent if no continuous backup has reported to this server, or if that was retired. */
   readonly backup?: BackupReport;
+}
+
+export interface ExpiringToken {
+  /** Empty for a token without a name. */
+  readonly name: string;
+  /** In milliseconds since 1970. */
+  readonly atMs: number;
 }
 
 /** The newest configuration in a server's log. */

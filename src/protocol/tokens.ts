@@ -6,6 +6,9 @@ export function digestOfToken(token: string): string {
   return hash('sha256', token, 'hex');
 }
 
+/** The most tokens or digests that one call takes. */
+export const TOKENS_PER_CALL = 200;
+
 /** A client's token in the replicated state. It never has the level `peer`. */
 export interface TokenRecord {
   readonly digest: string;
@@ -17,7 +20,7 @@ export interface TokenRecord {
   readonly expires_at?: number;
 }
 
-/** `POST /tokens/add`. A digest that the cluster has is replaced, and one that it has revoked stays revoked. */
+/** `POST /tokens/add`, which answers `{applied: true}`. A digest that the cluster has is replaced, and one that it has revoked stays revoked. */
 export interface AddTokensRequest {
   readonly tokens: readonly TokenRecord[];
 }

@@ -46,6 +46,7 @@ import type { ServerSetup } from './setup.js';
 import type { Storage } from '../driver/storage.js';
 import { PrefixMarks } from './blocks/prefixMarks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
+import { TokenUses } from './service/tokenUses.js';
 
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface AssembledApis {
@@ -71,10 +72,13 @@ export async function assembleApis(
   metrics.watchRevisions(replica.state);
   metrics.watchBudgets(budgetsByName(budgets));
   const blocks = await openReplicaBlocks(setup, replica, () => peers.blockStores, metrics.blocks, budgets);
-  const services = servicesOf(setup, replica, peers, blocks, metrics, budgets);
-  const control = openAccessControl(setup, metrics);
+  const uses = new TokenUses(options.dataDir);
+  const services = servicesOf(setup, replica, peers, blocks, metrics, { budgets, uses });
+  const table = replica.state.tokens;
+  const onFileChanged = (): void => void peers.probes.probeAll([]);
+  const control = openAccessControl(setup, metrics, { table, log: services.log, uses, onFileChanged });
   const access = control?.access;
-  access?.onChange(() => void peers.probes.probeAll([]));
+  peers.probes.isInCluster = (digest) => table.get(digest) !== undefined;
   const restart = new RestartCheck(setup, storage, peers.probes, members);
   const marks = openPrefixMarks(setup, replica);
   const budgetWatch = new BudgetWatch(budgetsByName(budgets));
@@ -82,6 +86,7 @@ export async function assembleApis(
     ...alertConditionsOf(setup, replica, blocks, restart, marks),
     exhaustedBudgets: budgetWatch.exhausted,
     differingTokenPeers: [...peers.probes.differingTokens],
+    ...expiringTokensOf(services),
   });
   const checkRestart = async (): Promise<FailedCall[]> =>
     (await Promise.all([restart.run(), blocks.checkStore(), marks?.check()]))[0];
@@ -93,7 +98,7 @@ export async function assembleApis(
   });
   const messages = new JsonMessages({ service: services.keys, members, bodyBytesMax, access });
   const operations = jsonOperations(services, options.names);
-  const forPeers = peerMethods(replica, services.log, dashboard, peers);
+  const forPeers = peerMethods(replica, services, dashboard, peers);
   const xmlrpc = new XmlRpcApi(
     [
       ...surfstoreMethods(services, members, options, forPeers),
@@ -177,6 +182,11 @@ export async function assembleApis(
   return { apis, log: services.log, budgetWatch, close };
 }
 
+function expiringTokensOf({ tokens }: Services): Pick<AlertConditions, 'expiringTokens'> {
+  const expiringTokens = tokens.expiring();
+  return expiringTokens.length === 0 ? {} : { expiringTokens };
+}
+
 function openPrefixMarks({ options, log }: ServerSetup, { node }: Replica): PrefixMarks | undefined {
   if (options.blocks === undefined) return undefined;
   const ownId = (): string | undefined => {
@@ -200,12 +210,12 @@ function evictionReport({ log }: ServerSetup, metrics: ServerMetrics): (eviction
 }
 
 function servicesOf(
-  { options }: ServerSetup,
+  { options, tokens }: ServerSetup,
   replica: Replica,
   peers: PeerNetwork,
   blocks: ReplicaBlocks,
   metrics: ServerMetrics,
-  budgets: ServerBudgets,
+  { budgets, uses }: { readonly budgets: ServerBudgets; readonly uses: TokenUses },
 ): Services {
   const services = buildServices(
     replica,
@@ -215,6 +225,7 @@ function servicesOf(
       failureOf: (peer) => peers.transport.failureOf(peer),
       whyNotAllNew: () => peers.guard.whyNotAllNew(),
       pingPeer: (peer) => peers.leaderCalls.pingPeer(peer),
+      tokens: tokens && { file: tokens, uses, reportOf: (peer) => peers.leaderCalls.tokenReportOf(peer) },
       onCollected: metrics.blocks.collected,
       budgets,
     },

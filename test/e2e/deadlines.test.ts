@@ -75,6 +75,8 @@ const NEEDS_NO_MAJORITY = /^(?:Watch|Auth|Maintenance|Health)\//;
 
 const calls = new Map<string, Call>();
 for (const { name, path, example } of jsonOperations({} as never, 'all')) {
+  // These servers have no --tokens, so they refuse that call at once.
+  if (name === 'addtokens') continue;
   const argument = (timeoutMs: number): object => ({
     ...(JSON.parse(example) as object),
     timeout_ms: timeoutMs,

@@ -112,6 +112,9 @@ const RESULT_MEMBERS = {
   '/leases/renew': 'id',
   '/leases/renew-many': 'ended',
   '/leases/revoke': 'deleted',
+  '/tokens': 'tokens',
+  '/tokens/add': 'applied',
+  '/tokens/remove': 'applied',
 } as const;
 
 async function sendRecordCall(

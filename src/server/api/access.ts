@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
 import { ALL_CHANGES } from '../../protocol/allChanges.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
-import { ServiceError } from '../../protocol/errors.js';
+import { RevokedTokenError, ServiceError } from '../../protocol/errors.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
 import type { Caller } from '../../wire/http/clientCall.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
@@ -11,8 +11,14 @@ import { certifiedNameOf } from '../../wire/net/clientCertificate.js';
 import type { Connection } from '../../wire/xmlrpc/index.js';
 import { permits, levelText, PermissionError } from '../service/permissions.js';
 import { addHeaders } from './addedHeaders.js';
+import { PEER_HEADER } from '../peers/peerClient.js';
+import { namesRecipient } from '../peers/recipient.js';
+import type { TokenUses } from '../service/tokenUses.js';
+import type { TokenTable } from '../stateMachine/tokenTable.js';
+import { TokenHolders, type TokenProblem } from './tokenHolders.js';
+import type { TokenRounds } from './tokenRounds.js';
 
-/** The name under which requests with a token that is not in the file are counted. */
+/** The name under which requests with a token that is not valid are counted. */
 const WRONG = '(wrong)';
 const HOW = 'send it as the password of Basic, or as Bearer';
 const AUDITED_CHARS_MAX = 300;
@@ -30,9 +36,17 @@ export type Needs = AccessLevel | `prefix ${Right}` | 'status';
 interface Lookup {
   readonly headers: IncomingHttpHeaders;
   readonly tokens: Tokens;
+  readonly version: number | undefined;
   /** Equal requests share their `headers`, and a token may expire between two of them. */
   readonly atMs: number;
-  readonly holder: Principal | undefined;
+  readonly found: Principal | TokenProblem;
+}
+
+/** What a server has for the tokens of its cluster. */
+interface ClusterTokens {
+  readonly table: Pick<TokenTable, 'get' | 'version'>;
+  readonly rounds: Pick<TokenRounds, 'join'>;
+  readonly uses: Pick<TokenUses, 'note'>;
 }
 
 /** Whether the calls that need this are logged with their author. */
@@ -57,16 +71,39 @@ export class Access {
   private readonly followers: (() => void)[] = [];
   /** A request is checked up to four times in a row, and each lookup computes a SHA-256. */
   private lastLookup: Lookup | undefined;
+  private readonly holders: TokenHolders;
 
   /** @param counted receives the name of the token of each request */
   constructor(
     private readonly tokens: { readonly current: Tokens },
     private readonly counted: (name: string) => void,
     private readonly log?: { info(fields: object, message: string): void },
-  ) {}
+    private readonly cluster?: ClusterTokens,
+  ) {
+    this.holders = new TokenHolders(tokens, cluster?.table);
+  }
 
   get current(): Tokens {
     return this.tokens.current;
+  }
+
+  /** The holder of a token, as far as this server knows. */
+  find(token: string): Principal | TokenProblem {
+    return this.holders.find(token, Date.now());
+  }
+
+  /**
+   * Must precede the refusal of an unknown token, because this server may be behind. Never rejects.
+   * @returns the error for the caller if the server cannot find out, so that the caller tries again
+   */
+  catchUp(): Promise<ServiceError | undefined> {
+    return this.cluster?.rounds.join() ?? Promise.resolve(undefined);
+  }
+
+  /** Whether a request needs {@link catchUp}. That of a peer never does: its token is in the file, and reads depend on it. */
+  mayBeNew(headers: IncomingHttpHeaders): boolean {
+    if (this.cluster === undefined || this.lookUp(headers) !== 'unknown') return false;
+    return tokenIn(headers) !== '' && headers[PEER_HEADER] === undefined && !namesRecipient(headers);
   }
 
   /** @param headers undefined for a JSON lines connection */
@@ -83,8 +120,8 @@ export class Access {
   check(call: Caller, needs: Needs, what: string): Principal | ServiceError {
     const isHttp = call instanceof HttpCall;
     const headers = isHttp ? call.request.headers : undefined;
-    const principal = this.holderOf(headers);
-    if (principal === undefined || !meets(principal, needs))
+    const principal = this.lookUp(headers);
+    if (typeof principal === 'string' || !meets(principal, needs))
       return refusalOf(principal, headers, levelOf(needs), what);
     if (isHttp && !call.isGone) this.follow(call, principal, levelOf(needs));
     return principal;
@@ -121,6 +158,7 @@ export class Access {
   /** @param principal undefined for an unknown token */
   countAs(principal: Principal | undefined): void {
     this.counted(principal?.name ?? WRONG);
+    if (principal?.credential !== undefined) this.cluster?.uses.note(principal.credential);
   }
 
   /** Registers a callback for changes of the tokens. */
@@ -151,15 +189,27 @@ export class Access {
    * token file still has a `*` line.
    */
   private holderOf(headers: IncomingHttpHeaders | undefined): Principal | undefined {
+    const found = this.lookUp(headers);
+    return typeof found === 'string' ? undefined : found;
+  }
+
+  private lookUp(headers: IncomingHttpHeaders | undefined): Principal | TokenProblem {
     const { current } = this.tokens;
     if (headers === undefined) return current.everybody;
     const { lastLookup: last } = this;
     const atMs = Date.now();
-    if (last?.headers === headers && last.tokens === current && last.atMs === atMs) return last.holder;
+    const version = this.cluster?.table.version;
+    if (
+      last?.headers === headers &&
+      last.tokens === current &&
+      last.version === version &&
+      last.atMs === atMs
+    )
+      return last.found;
     const token = tokenIn(headers);
-    const holder = token === undefined ? current.everybody : current.holderOf(token);
-    this.lastLookup = { headers, tokens: current, atMs, holder };
-    return holder;
+    const found = token === undefined ? current.everybody : this.holders.find(token, atMs);
+    this.lastLookup = { headers, tokens: current, version, atMs, found };
+    return found;
   }
 }
 
@@ -184,16 +234,16 @@ export function retains(now: Principal | undefined, before: Principal, level: Ac
 }
 
 function refusalOf(
-  principal: Principal | undefined,
+  principal: Principal | TokenProblem,
   headers: IncomingHttpHeaders | undefined,
   level: AccessLevel,
   what: string,
 ): ServiceError {
-  if (principal === undefined)
-    return new ServiceError(
-      'notAllowed',
-      `this server does not know the token, or it has expired; check it, and ${HOW}`,
-    );
+  if (principal === 'revoked') return new RevokedTokenError();
+  if (principal === 'expired')
+    return new ServiceError('notAllowed', 'the token has expired; ask for a new one');
+  if (principal === 'unknown')
+    return new ServiceError('notAllowed', `this server does not know the token; check it, and ${HOW}`);
   const lack = `${what} needs ${levelText(level, principal)}`;
   return headers?.authorization === undefined
     ? new ServiceError('notAllowed', `${lack}; ${HOW}`)

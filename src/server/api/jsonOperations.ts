@@ -37,6 +37,7 @@ import type { RecordService } from '../service/recordService.js';
 import type { Services } from '../service/services.js';
 import type { Needs } from './access.js';
 import { noteOf } from './notes.js';
+import type { TokenService } from '../service/tokenService.js';
 
 export interface JsonOperation {
   /** The name of the XML-RPC method without its prefix, which is also the label in the metrics. */
@@ -88,10 +89,15 @@ export function runOperation(
 }
 
 export function jsonOperations(
-  { records, history, leases }: Pick<Services, 'records' | 'history' | 'leases'>,
+  { records, history, leases, tokens }: Pick<Services, 'records' | 'history' | 'leases' | 'tokens'>,
   names: ServerOptions['names'],
 ): JsonOperation[] {
-  return [...revisionOperations(records, names), ...historyOperations(history), ...leaseOperations(leases)];
+  return [
+    ...revisionOperations(records, names),
+    ...historyOperations(history),
+    ...leaseOperations(leases),
+    ...tokenOperations(tokens),
+  ];
 }
 
 function revisionOperations(service: RecordService, names: ServerOptions['names']): JsonOperation[] {
@@ -345,6 +351,42 @@ function leaseOperations(service: LeaseService): JsonOperation[] {
         id === null
           ? service.list(optional(after, checkLeaseId), checkPageLimit(limit), context)
           : { leases: [await service.get(checkLeaseId(id), context)], more: false },
+    },
+  ];
+}
+
+function tokenOperations(service: TokenService): JsonOperation[] {
+  const digest = '9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08';
+  return [
+    {
+      name: 'gettokens',
+      parameter: 'options',
+      path: '/tokens',
+      needs: 'peer',
+      members: [],
+      example: '{}',
+      help: 'Takes {}, and gives {replicated, tokens, unanswered}: the tokens of the cluster and of the files of its servers, with their last uses.',
+      run: (_given, context) => service.list(context),
+    },
+    {
+      name: 'addtokens',
+      parameter: 'query',
+      path: '/tokens/add',
+      needs: 'peer',
+      members: ['tokens'],
+      example: `{"tokens": [{"digest": "${digest}", "name": "laptop", "permissions": "write"}]}`,
+      help: 'Takes {tokens}, each with digest, name, permissions and perhaps expires_at, adds or replaces those that are not revoked, and gives {applied}.',
+      run: ({ tokens }, context) => service.add(tokens, context).then(() => ({ applied: true })),
+    },
+    {
+      name: 'removetokens',
+      parameter: 'query',
+      path: '/tokens/remove',
+      needs: 'peer',
+      members: ['digests'],
+      example: `{"digests": ["${digest}"]}`,
+      help: 'Takes {digests}, revokes these tokens for ever, also if they are lines of a file, and gives {applied}.',
+      run: ({ digests }, context) => service.remove(digests, context).then(() => ({ applied: true })),
     },
   ];
 }

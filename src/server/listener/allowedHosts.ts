@@ -51,7 +51,9 @@ export class AllowedHosts {
     if (tokens === undefined) return false;
     // Such a server refuses every request without a valid token, and its 401 makes a browser ask for one.
     if (tokens.everybody.level === 'open' && tokens.everybody.grants.length === 0) return true;
-    return [tokenIn(headers), headers.authorization].some((token) => token && tokens.holderOf(token));
+    return [tokenIn(headers), headers.authorization].some(
+      (token) => token && typeof this.access?.find(token) === 'object',
+    );
   }
 }
 

@@ -39,7 +39,7 @@ export class Authorization {
       refuse(call, verdict);
       return undefined;
     }
-    if (found !== undefined && isAudited(found.needs))
+    if (found !== undefined && (isAudited(found.needs) || found.needs === 'peer'))
       this.access.audit(verdict, `${found.method} ${path}`, noteOf(call), call.connection);
     if (found !== undefined || target === undefined || this.access.allows(request.headers, 'peer'))
       return verdict;
@@ -48,6 +48,31 @@ export class Authorization {
     if (allowed === '') call.text(404, 'Not found.');
     else call.text(405, `Method not allowed; use ${allowed}.`, { Allow: allowed });
     return undefined;
+  }
+
+  /** Calls `proceed` when the request's token can be judged, which is at once unless the token is unknown. */
+  whenKnown(call: HttpCall, isXmlRpc: boolean, proceed: () => void): void {
+    if (!this.access.mayBeNew(call.request.headers)) {
+      proceed();
+      return;
+    }
+    this.access
+      .catchUp()
+      .then((failure) => {
+        if (call.isGone) return;
+        if (failure === undefined) {
+          proceed();
+          return;
+        }
+        call.begin('gate', 'refused');
+        const headers = { Connection: 'close', 'Retry-After': '1' };
+        if (isXmlRpc) call.send(200, 'text/xml', serializeFault(failure.code, failure.message), headers);
+        else call.text(503, failure.message, headers);
+      })
+      .catch((error: unknown) => {
+        call.internalError(error);
+        call.connection.destroy();
+      });
   }
 
   /** The XML-RPC handler for this request; undefined if this method has rejected the request. */

@@ -25,7 +25,7 @@ import { GrpcPort } from './grpcPort.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Authorization } from './authorization.js';
 import { pageLevels, servePage } from '../api/http/pages.js';
-import type { Apis } from '../api/apis.js';
+import type { Apis, Route } from '../api/apis.js';
 import { wrongRecipient } from '../peers/recipient.js';
 import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
 
@@ -196,7 +196,7 @@ export class HttpListener {
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {
     request.url = withoutAuthority(request.url ?? '/');
-    const { routes, pages, membersIndex, budgets, events = noCallEvents } = this.apis;
+    const { routes, membersIndex, budgets, events = noCallEvents } = this.apis;
     if (membersIndex !== undefined && request.headers[this.peerHeader] === undefined)
       addMembersHeader(response, membersIndex);
     const call = new HttpCall(request, response, events, budgets);
@@ -216,18 +216,24 @@ export class HttpListener {
       return;
     }
     if (answersCorsPreflight(call)) return;
-    if (isXmlRpc) {
-      const xmlrpc = isAdmitted ? this.apis.xmlrpc : this.beyondLimit.xmlrpcFor(call);
-      const authorized =
-        this.authorization === undefined ? xmlrpc : this.authorization.xmlrpcFor(call, xmlrpc);
-      if (authorized !== undefined) handleXmlRpc(call, authorized);
-      return;
-    }
-    if (route === undefined) {
+    if (!isXmlRpc && route === undefined) {
       if (this.apis.etcd?.answers(call) === true) return;
       if (isForEtcd(call)) this.apis.onEtcdClient?.();
     }
-    const page = pages?.get(path);
+    const serve = (): void => (isXmlRpc ? this.serveXmlRpc(call, isAdmitted) : this.serveRoute(call, route));
+    if (this.authorization === undefined) serve();
+    else this.authorization.whenKnown(call, isXmlRpc, serve);
+  };
+
+  private serveXmlRpc(call: HttpCall, isAdmitted: boolean): void {
+    const xmlrpc = isAdmitted ? this.apis.xmlrpc : this.beyondLimit.xmlrpcFor(call);
+    const authorized = this.authorization === undefined ? xmlrpc : this.authorization.xmlrpcFor(call, xmlrpc);
+    if (authorized !== undefined) handleXmlRpc(call, authorized);
+  }
+
+  private serveRoute(call: HttpCall, route: Route | undefined): void {
+    const { path } = call;
+    const page = this.apis.pages?.get(path);
     const principal =
       this.authorization === undefined
         ? UNRESTRICTED
@@ -237,7 +243,7 @@ export class HttpListener {
     else if (page !== undefined) servePage(call, page);
     else if (path === '/') handleXmlRpc(call, this.apis.xmlrpc);
     else call.text(404, NOT_FOUND_TEXT, { Connection: 'close' });
-  };
+  }
 }
 
 const reasons: Readonly<Record<string, string>> = {

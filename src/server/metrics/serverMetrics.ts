@@ -16,6 +16,9 @@ import { stateGauges } from './stateGauges.js';
 import { readingsOf, statusGauges } from './statusGauges.js';
 import { type CheapCounter, CheapCounters, type Now, onceForEach } from './tallies.js';
 
+/** Bounds the series of `surfstore_token_requests_total`. The first names to be used get one each. */
+const TOKEN_NAMES_MAX = 200;
+
 /** How long a scrape runs before yielding to the event loop. */
 const TURN_MS_MAX = 1;
 const LAG_RESOLUTION_MS = 10;
@@ -82,13 +85,17 @@ export class ServerMetrics {
     const requests = new CheapCounters(
       {
         name: 'surfstore_token_requests_total',
-        help: 'Requests by the name of their token: * without one, (wrong) for one that is not in the file',
+        help: 'Requests by the name of their token: * without one, (wrong) for one that is not valid, (other) beyond 200 names',
         labelNames: ['name'],
       },
       this.registry,
     );
+    const names = new Set(['*', '(wrong)']);
     const counterOf = onceForEach((name: string) => requests.labels(name));
-    return (name) => counterOf(name).inc();
+    return (name) => {
+      if (names.size < TOKEN_NAMES_MAX) names.add(name);
+      counterOf(names.has(name) ? name : '(other)').inc();
+    };
   }
 
   /** Adds a counter for the etcd API. To be called once. @returns the function that counts */

@@ -1,6 +1,12 @@
 import { InputError } from '../../protocol/inputError.js';
 import { inSlices, whenReady } from '../../util/slices/inSlices.js';
-import { errorKindOf, errorTable, ServiceError, storeLimitIn } from '../../protocol/errors.js';
+import {
+  errorKindOf,
+  errorTable,
+  RevokedTokenError,
+  ServiceError,
+  storeLimitIn,
+} from '../../protocol/errors.js';
 import { LeaderBusyError, type LeaderCalls, REFUSAL_MS } from '../../driver/leaderRouter.js';
 import type { PendingCall } from '../../driver/pendingRequests.js';
 import type { ReadConfirmation } from '../../raft/output.js';
@@ -32,10 +38,13 @@ import {
 import type { PeerState } from './peerWatch.js';
 import { ProposalBatches } from './proposalBatches.js';
 import { MISDIRECTED } from './recipient.js';
+import { TOKEN_REVOKED, tokenHeaders } from './forwardedTokens.js';
 
 const PING_MS = 300;
 /** Longer than a peer waits for its backfill pass. */
 const BLOCK_REPORT_MS = 4_000;
+/** A listing waits this long for a silent member, which must be well within a client's time for one attempt. */
+const TOKEN_REPORT_MS = 1_000;
 
 /** Timeout of one attempt, after which the call is routed again: the leader may be partitioned without knowing it. */
 const ATTEMPT_MS = 3_000;
@@ -71,6 +80,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     command: string,
     waitMsMax = (): number => Infinity,
     urgency: Urgency = 'none',
+    tokens?: readonly string[],
   ): PendingCall<CommandResult> {
     // The leader must give up first, because an attempt that times out leaves the outcome unknown.
     const waitMs = (): number => Math.min(waitMsMax(), ATTEMPT_MS - REFUSAL_MS);
@@ -80,8 +90,8 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
       return this.forwardTo(leader, (client) =>
         // Single renewals could occupy all the urgent connections.
         urgency === 'batched'
-          ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS)
-          : this.batchesOf(client).propose(params, command.length, waitMs),
+          ? client.call('urgent', 'surfstore.propose', params, ATTEMPT_MS, tokenHeaders([tokens]))
+          : this.batchesOf(client).propose(params, command.length, waitMs, tokens),
       );
     }
     let isCancelled = false;
@@ -91,7 +101,10 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
       if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
       const timeoutMs = ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS);
       const call = this.forwardTo(leader, (client) =>
-        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs, waitHeaders(waitMs())),
+        client.call('forwarded', 'surfstore.propose', [xml, this.self], timeoutMs, {
+          ...waitHeaders(waitMs()),
+          ...tokenHeaders([tokens]),
+        }),
       );
       ({ cancel } = call);
       return call.promise;
@@ -137,6 +150,11 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String, 'identity').promise;
   }
 
+  /** Fetches the lines of a peer's file of tokens, and their uses, as JSON. */
+  tokenReportOf(peer: number): Promise<string> {
+    return this.call(peer, 'surfstore.tokenReport', [], TOKEN_REPORT_MS, String, 'identity').promise;
+  }
+
   /** Has a peer look for the blocks that it lacks. Never rejects. */
   async blockReportOf(peer: number): Promise<BlockReport> {
     const client = this.peers.get(peer);
@@ -159,6 +177,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
 
   private forwardTo(leader: number, send: Send): PendingCall<CommandResult> {
     return this.ask(leader, send, (value) => {
+      if (value === TOKEN_REVOKED) throw new RevokedTokenError();
       if (!isCommandResult(value)) throw new ServiceError('timedOut', `server ${leader} gave no result`);
       return value;
     });

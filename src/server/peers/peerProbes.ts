@@ -30,6 +30,8 @@ export class PeerProbes {
   readonly denied = new Map<NodeId, string>();
   /** The peers whose tokens differed from this server's at the last probe. */
   readonly differingTokens = new Set<NodeId>();
+  /** Whether the cluster has added or revoked a token, so that the files need not agree on it. */
+  isInCluster: (digest: string) => boolean = () => false;
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
 
@@ -74,7 +76,7 @@ export class PeerProbes {
   /** Answers the probe of a peer. */
   async hasTokens(digest: string): Promise<boolean> {
     await this.tokens?.refresh();
-    return this.tokens?.current.digest === digest;
+    return this.tokens?.current.digest(this.isInCluster) === digest;
   }
 
   /** Drops what is known about a peer that was removed, or has another address. */
@@ -113,7 +115,7 @@ export class PeerProbes {
   /** Returns the reason for a failure, or undefined if the expected server answers and accepts the peer token. */
   private async probe({ id, host, port }: PeerAddress): Promise<string | undefined> {
     const { onPlain } = this.credentials ?? {};
-    let digest = this.tokens?.current.digest;
+    let digest = this.tokens?.current.digest(this.isInCluster);
     const withholdDigest = (address: string): void => {
       digest = undefined;
       onPlain?.(address);

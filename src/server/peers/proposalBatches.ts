@@ -7,6 +7,7 @@ import {
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
 import { type PeerClient, waitHeaders } from './peerClient.js';
+import { tokenHeaders } from './forwardedTokens.js';
 
 /** After this time, the held commands join the pool's queue, so that the pool opens another connection when it may. */
 const HOLD_MS_MAX = 50;
@@ -21,6 +22,7 @@ interface Proposal {
   readonly params: readonly XmlRpcValue[];
   readonly chars: number;
   readonly waitMsMax: () => number;
+  readonly tokens: readonly string[] | undefined;
   readonly resolve: (result: ParsedValue) => void;
   readonly reject: (error: unknown) => void;
   cancel: () => void;
@@ -51,10 +53,19 @@ export class ProposalBatches {
     params: readonly XmlRpcValue[],
     chars: number,
     waitMsMax = (): number => this.timeoutMs,
+    tokens?: readonly string[],
   ): PendingCall<ParsedValue> {
     let proposal: Proposal;
     const promise = new Promise<ParsedValue>((resolve, reject) => {
-      proposal = { params, chars, waitMsMax, resolve, reject, cancel: () => void this.held.delete(proposal) };
+      proposal = {
+        params,
+        chars,
+        waitMsMax,
+        tokens,
+        resolve,
+        reject,
+        cancel: () => void this.held.delete(proposal),
+      };
       if (performance.now() < this.unbatchedUntil) this.sendAlone(proposal);
       else this.held.add(proposal);
     });
@@ -119,7 +130,10 @@ export class ProposalBatches {
     proposals: readonly Proposal[],
   ): PendingCall<ParsedValue> {
     const waitMsMax = Math.min(...proposals.map((proposal) => proposal.waitMsMax()));
-    const call = this.leader.call('forwarded', method, params, this.timeoutMs, waitHeaders(waitMsMax));
+    const call = this.leader.call('forwarded', method, params, this.timeoutMs, {
+      ...waitHeaders(waitMsMax),
+      ...tokenHeaders(proposals.map(({ tokens }) => tokens)),
+    });
     call.promise.then(this.sendUnlessWaiting, this.sendUnlessWaiting);
     return call;
   }

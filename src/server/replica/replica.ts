@@ -43,12 +43,13 @@ import type { StatusSource } from './statusSource.js';
 import type { StateAndStorage } from './storedState.js';
 import { WallClock } from './wallClock.js';
 import { WatchedServers } from './watchedServers.js';
+import { RevocationGate } from './revocationGate.js';
 
 /** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
   /** Every command passes through `gate`, and the requests of peers through `receiver`. */
   readonly node: Omit<RaftNode<CommandResult>, 'propose' | 'receive'>;
-  readonly gate: Pick<LevelGate, 'propose' | 'raiseIfDue'>;
+  readonly gate: Pick<RevocationGate, 'propose' | 'raiseIfDue'>;
   readonly levels: Pick<Levels, 'fencedPeers' | 'requireUnfenced'>;
   readonly wallClock: Pick<WallClock, 'now' | 'quietMs'>;
   readonly linkTimes: Pick<LinkTimes, 'isDistant'>;
@@ -114,7 +115,7 @@ export function buildReplica(
   const slowDisks = new SlowDisks(options.electionMaxMs);
   const linkTimes = new LinkTimes(() => performance.now());
   const peerPause = new PeerPause(options, state, systemClock);
-  const followers = [(): void => router.reconsider()];
+  const followers = [(): void => gate.reconsider(), (): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
   const listener = listeners(
     [
@@ -186,9 +187,10 @@ export function buildReplica(
     waitingCallsMax: options.waitingCallsMax,
     listener,
   });
-  const gate = new LevelGate(node, levels, (level) =>
+  const levelGate = new LevelGate(node, levels, (level) =>
     log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
   );
+  const gate = new RevocationGate(node, levelGate, state.tokens);
   peers.attach(node);
   const leaderCalls = new LocalResults(peers.leaderCalls, state);
   const router = new LeaderRouter(node, gate, leaderCalls, systemClock, {

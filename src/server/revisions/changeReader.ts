@@ -78,7 +78,7 @@ export class ChangeReader {
     const members = membersIndex?.();
     const { of, prefix, isExact } = query;
     const { caller, deadline = new Deadline(TIMEOUT_MS, clock) } = given;
-    const limits = { caller, deadline };
+    const limits = { ...given, deadline };
     const waitEndsAtMs = clock.now() + waitMs;
     let { cursor } = query;
     let unchangedUntil = 0;

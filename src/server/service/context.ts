@@ -24,6 +24,8 @@ export interface WaitContext {
   readonly deadline?: Deadline | undefined;
   /** What a server does that is not the leader. @default 'forward' */
   readonly whenElsewhere?: WhenElsewhere | undefined;
+  /** If its token is revoked, reads and writes fail. */
+  readonly principal?: Pick<Principal, 'digest'> | undefined;
 }
 
 /** What a transport passes to every operation, besides the operation's own arguments. */

@@ -135,7 +135,7 @@ export class FileService {
     const hasChanged = (): boolean => state.filesChangedAt > since || since > state.lastApplied;
     if (!hasChanged()) await waitFor(this.waiters.wait('files', '', waitMs), caller);
     // A partitioned server sees no changes, so only a linearizable read can confirm that there were none.
-    if (!hasChanged()) await this.log.linearizableRead({ caller, deadline: new Deadline(CONFIRM_MS) });
+    if (!hasChanged()) await this.log.linearizableRead({ ...context, deadline: new Deadline(CONFIRM_MS) });
     return { index: state.lastApplied, epoch: state.epoch.current, changed: hasChanged() };
   }
 
@@ -144,8 +144,6 @@ export class FileService {
   }
 
   private routedRead(context: RequestContext): Promise<unknown> {
-    return this.forwards(context)
-      ? this.log.linearizableRead(context)
-      : this.log.readAsLeader(context.caller);
+    return this.forwards(context) ? this.log.linearizableRead(context) : this.log.readAsLeader(context);
   }
 }

@@ -33,7 +33,7 @@ export async function forgetDeleted(
 ): Promise<number> {
   const { files } = replica.state;
   const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, context);
-  await log.readAsLeader(context.caller);
+  await log.readAsLeader(context);
   const retained = ignoreRetention ? 0 : (await previewForget(replica, ageMs)).retained;
   if (retained > 0)
     throw new InputError(

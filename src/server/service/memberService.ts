@@ -11,6 +11,7 @@ import type { Replica } from '../replica/replica.js';
 import { transfer } from '../replica/transfer.js';
 import type { RequestContext } from './context.js';
 import { requireLevel, requireStatus } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /** What the membership operations need to know about blocks and peers. */
 export interface MemberParts {
@@ -43,6 +44,7 @@ export class MemberService {
     private readonly replica: MemberReplica,
     private readonly parts: MemberParts,
     private readonly options: ServerOptions,
+    private readonly log: Pick<ReplicatedLog, 'linearizableRead'>,
   ) {}
 
   /** @param checksBlocks first looks for blocks that this server should have and lacks */
@@ -105,6 +107,9 @@ export class MemberService {
     requireLevel(context, 'operate');
     const { replica, parts, options } = this;
     requireLeading(replica);
+    // This change does not pass the `RevocationGate`. A leader without a majority refuses it below, with better advice.
+    if (context.principal.digest !== undefined && replica.node.hasQuorum)
+      await this.log.linearizableRead(context);
     const { members } = replica.status;
     // In the other cases the node refuses the change, or finds it made already.
     if (options.dataDir !== undefined && index === members.configuration.index && members.has(id))

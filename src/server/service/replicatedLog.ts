@@ -5,14 +5,14 @@ import { waitFor } from '../../driver/pendingRequests.js';
 import type { RaftNode } from '../../driver/raftNode.js';
 import { ClientSessions, type NumberedCall } from '../../protocol/clientSessions.js';
 import { type CommandResult, type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
-import { ServiceError } from '../../protocol/errors.js';
+import { RevokedTokenError, ServiceError } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { ReadConfirmation, ReplyAfter } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 import { whenReady } from '../../util/slices/inSlices.js';
 import type { Command, ClientChange } from '../stateMachine/commandTable.js';
 import { commandOf, encodeCommand, urgencyOf } from '../stateMachine/entry/encode.js';
-import type { LevelGate } from '../upgrade/levelGate.js';
+import type { RevocationGate } from '../replica/revocationGate.js';
 import type { Levels } from '../upgrade/levels.js';
 import { requireKnown } from './commandResults.js';
 import { type Caller, type RequestContext, type WaitContext, authorOf } from './context.js';
@@ -22,7 +22,7 @@ import { loggedRequest, sessionOpening } from './requestScope.js';
 
 interface LogParts {
   readonly node: Pick<RaftNode<CommandResult>, 'read' | 'isLeader'>;
-  readonly gate: Pick<LevelGate, 'propose'>;
+  readonly gate: Pick<RevocationGate, 'propose'>;
   readonly router: Pick<
     LeaderRouter<CommandResult>,
     'propose' | 'read' | 'readAfterWrite' | 'requireLeading'
@@ -33,6 +33,7 @@ interface LogParts {
   readonly ownDigits: string;
   /** The index of the last entry that this server has applied. */
   readonly lastApplied: () => number;
+  readonly isRevoked?: (digest: string) => boolean;
   readonly levels?: Pick<Levels, 'requireUnfenced'>;
   /** Whether a peer's forwarded writes end sooner with an early commit. @default never */
   readonly gainsFromEarlyCommit?: (peer: NodeId) => boolean;
@@ -45,7 +46,8 @@ type RoutedCommand = RoutedResult<CommandResult>;
 /**
  * The entrance to the log for the services: every command and every linearizable read of a client passes through it.
  * Callers check permissions and arguments first. A step whose deadline has passed is not started. Each method fails with
- * a ServiceError, whose outcome says whether a write may have taken effect.
+ * a ServiceError, whose outcome says whether a write may have taken effect. A read checks the caller's token again once
+ * this server has caught up, and a write names it to the leader's `RevocationGate`.
  */
 export class ReplicatedLog {
   /** Assigns request ids to the writes of clients that send none. */
@@ -55,8 +57,22 @@ export class ReplicatedLog {
   constructor(private readonly parts: LogParts) {}
 
   /** Resolves when a read of this server's state is linearizable. Works on any server. */
-  linearizableRead({ deadline, caller, whenElsewhere }: WaitContext): Promise<unknown> {
-    return waitFor(this.parts.router.read(deadline ?? TIMEOUT_MS, whenElsewhere), caller);
+  linearizableRead(context: WaitContext): Promise<unknown> {
+    const { deadline, caller, whenElsewhere } = context;
+    return this.unlessRevoked(
+      waitFor(this.parts.router.read(deadline ?? TIMEOUT_MS, whenElsewhere), caller),
+      context,
+    );
+  }
+
+  /** @throws RevokedTokenError if this server knows that the caller's token is revoked */
+  requireUnrevoked({ principal }: WaitContext): void {
+    if (principal?.digest !== undefined && this.parts.isRevoked?.(principal.digest) === true)
+      throw new RevokedTokenError();
+  }
+
+  private unlessRevoked(read: Promise<unknown>, context: WaitContext): Promise<unknown> {
+    return context.principal?.digest === undefined ? read : read.then(() => this.requireUnrevoked(context));
   }
 
   /** A linearizable read for the answer to a write that has taken effect. It completes during a graceful shutdown. */
@@ -89,7 +105,13 @@ export class ReplicatedLog {
         this.parts.proposals.textOf(commandOf(change, id), authorOf(context), { caller, deadline }),
         (text) => {
           const propose = (): Promise<RoutedCommand> => {
-            const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere, urgency);
+            const { promise, cancel } = this.parts.router.propose(
+              text,
+              deadline,
+              whenElsewhere,
+              urgency,
+              tokensOf(context),
+            );
             abandon = () => {
               cancel();
               abandoned();
@@ -126,14 +148,19 @@ export class ReplicatedLog {
     }
   }
 
-  /** Proposes a short command without a request id, on any server. An election may put it into the log twice. */
+  /**
+   * Proposes a short command without a request id, on any server. An election may put it into the log twice.
+   * @param tokens the digests of all tokens, if the command serves several callers
+   */
   async proposeIdempotent(
     command: Command,
-    { deadline, caller, whenElsewhere }: WaitContext,
+    context: WaitContext,
+    tokens = tokensOf(context),
   ): Promise<RoutedCommand> {
+    const { deadline, caller, whenElsewhere } = context;
     const text = encodeCommand(command);
     return waitFor(
-      this.parts.router.propose(text, deadline ?? TIMEOUT_MS, whenElsewhere, urgencyOf(command)),
+      this.parts.router.propose(text, deadline ?? TIMEOUT_MS, whenElsewhere, urgencyOf(command), tokens),
       caller,
     );
   }
@@ -156,8 +183,8 @@ export class ReplicatedLog {
   // The methods below work only on the leader, and wait without a limit, as the course assignment demands.
 
   /** @param follower the server on whose behalf the leader reads */
-  readAsLeader(caller: Caller, follower?: NodeId, confirmation?: ReadConfirmation): Promise<unknown> {
-    return waitFor(this.parts.node.read(follower, confirmation), caller);
+  readAsLeader(context: WaitContext, follower?: NodeId, confirmation?: ReadConfirmation): Promise<unknown> {
+    return this.unlessRevoked(waitFor(this.parts.node.read(follower, confirmation), context.caller), context);
   }
 
   /** @throws TooLargeError */
@@ -172,7 +199,7 @@ export class ReplicatedLog {
     return unlessAbandoned(caller, () =>
       whenReady(proposals.textOf(command, authorOf(context), { caller }), (text) => {
         const propose = (): Promise<CommandResult> =>
-          waitFor(gate.propose(text, replyAfter, urgency), caller);
+          waitFor(gate.propose(text, replyAfter, urgency, tokensOf(context)), caller);
         return admission?.byLength({ text, urgency }, caller, () => !node.isLeader, propose) ?? propose();
       }),
     );
@@ -188,6 +215,7 @@ export class ReplicatedLog {
     from: NodeId,
     caller: Caller,
     deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
+    tokens?: readonly string[],
   ): Promise<CommandResult> | CommandResult {
     const { gate, proposals, levels, admission, gainsFromEarlyCommit } = this.parts;
     levels?.requireUnfenced(from);
@@ -195,7 +223,7 @@ export class ReplicatedLog {
     return unlessAbandoned(caller, () =>
       whenReady(proposals.forwarded(text, caller), (checked) => {
         const propose = (): Promise<CommandResult> =>
-          waitFor(gate.propose(checked.text, replyAfter, checked.urgency), caller);
+          waitFor(gate.propose(checked.text, replyAfter, checked.urgency, tokens), caller);
         // The follower ends the wait, by hanging up.
         return deliver(() => admission?.byLength(checked, caller, () => false, propose) ?? propose());
       }),
@@ -213,6 +241,10 @@ export class ReplicatedLog {
     const { ownDigits, lastApplied } = this.parts;
     return this.sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
   }
+}
+
+function tokensOf({ principal }: WaitContext): readonly string[] | undefined {
+  return principal?.digest === undefined ? undefined : [principal.digest];
 }
 
 /** See `Ticket.requireClient`. */

@@ -23,6 +23,7 @@ import { KeyRangeService } from './keyRangeService.js';
 import { ReplicatedLog } from './replicatedLog.js';
 import { type RecordService, buildRecordService } from './recordService.js';
 import { WatchService } from './watchService.js';
+import { type TokenParts, TokenService } from './tokenService.js';
 
 /** Every operation of the product. A transport parses a request, calls one of these, and writes the answer. */
 export interface Services {
@@ -40,6 +41,7 @@ export interface Services {
   readonly backups: BackupService;
   readonly cluster: ClusterService;
   readonly members: MemberService;
+  readonly tokens: TokenService;
   /** Checks no permissions. Outside the services, only peers and the leader's own tasks use it. */
   readonly log: ReplicatedLog;
   readonly caches: ServerBudgets['caches'];
@@ -52,6 +54,8 @@ export interface Services {
 interface ServiceParts
   extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'localStore' | 'backfill' | 'clusterContact'> {
   readonly pingPeer: (server: NodeId) => Promise<boolean>;
+  /** Absent without `--tokens`. */
+  readonly tokens?: TokenParts | undefined;
   readonly onCollected: (blocks: number, bytes: number) => void;
   readonly budgets: Pick<ServerBudgets, 'entries' | 'touchedKeys' | 'scans' | 'caches' | 'watchers'>;
 }
@@ -74,6 +78,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     }),
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
+    isRevoked: (digest) => state.tokens.get(digest) === 'revoked',
     gainsFromEarlyCommit: (peer) => replica.linkTimes.isDistant(peer),
     salt,
   });
@@ -89,8 +94,8 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     scans: budgets.scans,
     log: {
       proposeIdempotent: log.proposeIdempotent.bind(log),
-      linearizableRead: ({ caller }: WaitContext) =>
-        log.linearizableRead({ caller, deadline: clusterContact.earlyDeadline() }),
+      linearizableRead: ({ caller, principal }: WaitContext) =>
+        log.linearizableRead({ caller, principal, deadline: clusterContact.earlyDeadline() }),
     },
   };
   const blockService = new BlockService(replica, blocks, localStore);
@@ -114,7 +119,8 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     ),
     backups: new BackupService(replica, log, { program: status.version, bucket: blocks.isShared }),
     cluster: new ClusterService(replica, log, parts.pingPeer, options.electionMinMs),
-    members: new MemberService(replica, parts, options),
+    members: new MemberService(replica, parts, options, log),
+    tokens: new TokenService(replica, log, parts.tokens),
     log,
     caches: budgets.caches,
     waitingReaders: () => waiters.size,

@@ -8,6 +8,7 @@ export const NEW_OWNER = 'owner.new';
 export const NEW_SEGMENT = 'log.new';
 export const ACKNOWLEDGED = 'acknowledged';
 export const LAST_BACKUP = 'last-backup';
+export const TOKEN_USES = 'token-uses';
 
 export function segmentNameOf(number: number): string {
   return `log-${String(number).padStart(10, '0')}`;

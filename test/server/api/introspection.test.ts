@@ -52,6 +52,10 @@ describe('api: introspection', () => {
       'surfstore.openSession': [['string']],
       'surfstore.tester_getversion': [['int', 'string']],
       'surfstore.logTail': [['string']],
+      'surfstore.tokenReport': [['string']],
+      'surfstore.gettokens': [['struct', 'struct']],
+      'surfstore.addtokens': [['struct', 'struct']],
+      'surfstore.removetokens': [['struct', 'struct']],
       'surfstore.hasTokens': [['boolean', 'string']],
       'surfstore.reached': [['string', 'boolean']],
       'surfstore.sample': [
@@ -73,7 +77,10 @@ describe('api: introspection', () => {
       'surfstore.appendEntries': [['string', 'string']],
       'surfstore.installSnapshot': [['string', 'string']],
       'surfstore.makeUnreachableFrom': [['boolean', 'array']],
-      'surfstore.propose': [['string', 'string', 'int']],
+      'surfstore.propose': [
+        ['string', 'string', 'int'],
+        ['string', 'string', 'int', 'string'],
+      ],
       'surfstore.proposeAll': [['array', 'array']],
       'surfstore.readIndex': [['int', 'int']],
       'surfstore.requestVote': [['string', 'string']],

@@ -13,6 +13,7 @@ describe('api: the method table', () => {
   it('holds the methods of the wire contract, introspection and nothing else', async () => {
     expect(await service.call('system.listMethods')).to.deep.equal([
       'surfstore.addMember',
+      'surfstore.addtokens',
       'surfstore.appendEntries',
       'surfstore.compacthistory',
       'surfstore.crash',
@@ -27,6 +28,7 @@ describe('api: the method table', () => {
       'surfstore.gethistory',
       'surfstore.getleases',
       'surfstore.getrecords',
+      'surfstore.gettokens',
       'surfstore.getversions',
       'surfstore.grantlease',
       'surfstore.hasTokens',
@@ -50,6 +52,7 @@ describe('api: the method table', () => {
       'surfstore.reached',
       'surfstore.readIndex',
       'surfstore.removeMember',
+      'surfstore.removetokens',
       'surfstore.renewlease',
       'surfstore.renewleases',
       'surfstore.requestVote',
@@ -58,6 +61,7 @@ describe('api: the method table', () => {
       'surfstore.sample',
       'surfstore.status',
       'surfstore.tester_getversion',
+      'surfstore.tokenReport',
       'surfstore.trace',
       'surfstore.transact',
       'surfstore.transfer',

@@ -243,7 +243,7 @@ export class Service {
     services.close();
     this.services = services;
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
-    const forPeers = peerMethods(replica, services.log, dashboard, {
+    const forPeers = peerMethods(replica, services, dashboard, {
       members: replica.status.members,
       probes: { hasTokens: () => true },
       reached: { tell: () => '{}' },

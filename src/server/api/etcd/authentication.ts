@@ -9,6 +9,7 @@ import {
 import { type Access, levelOf, meets, type Needs, retains, tokenIn } from '../access.js';
 import { etcdError } from './errors.js';
 import type { EtcdMethod, EtcdParts } from './method.js';
+import type { TokenProblem } from '../tokenHolders.js';
 
 /** The password is one of our tokens, and is also the result, which is therefore valid on every server and after restarts. */
 export function authenticateMethod({ header }: EtcdParts, access: Access | undefined): EtcdMethod {
@@ -16,9 +17,11 @@ export function authenticateMethod({ header }: EtcdParts, access: Access | undef
     name: 'Auth/Authenticate',
     paths: ['auth/authenticate'],
     needs: 'open',
-    run: ({ password }: { readonly password: string }) => {
+    run: async ({ password }: { readonly password: string }) => {
       if (access === undefined) throw etcdError('noAuthentication');
-      if (access.current.holderOf(password) !== undefined) return { header: header(), token: password };
+      const failure = access.find(password) === 'unknown' ? await access.catchUp() : undefined;
+      if (failure !== undefined) throw failure;
+      if (typeof access.find(password) === 'object') return { header: header(), token: password };
       access.countAs(undefined);
       throw etcdError('wrongPassword');
     },
@@ -26,8 +29,8 @@ export function authenticateMethod({ header }: EtcdParts, access: Access | undef
 }
 
 /** Counts and authorizes a call. Open methods ignore an unknown token, because clients send it while they log in again. */
-export function admit(access: Access, exchange: Exchange, needs: Needs): Principal | GrpcError {
-  const principal = holderOf(access, exchange);
+export function admit(access: Access, found: Principal | TokenProblem, needs: Needs): Principal | GrpcError {
+  const principal = typeof found === 'string' ? undefined : found;
   access.countAs(principal);
   if (needs === 'open') return principal ?? access.current.everybody;
   return principal !== undefined && meets(principal, needs) ? principal : refusalOf(access, principal);
@@ -40,7 +43,8 @@ export function revocationOf(
   needs: Needs,
   admitted: Principal,
 ): GrpcError | undefined {
-  const principal = holderOf(access, exchange);
+  const found = holderOf(access, exchange);
+  const principal = typeof found === 'string' ? undefined : found;
   return needs === 'open' || retains(principal, admitted, levelOf(needs))
     ? undefined
     : refusalOf(access, principal);
@@ -58,12 +62,12 @@ export function certificateProblemOf(
     : { kind: 'its name has no cert: line in the file of --tokens', name: commonNameText(name) };
 }
 
-/** A token takes precedence over a certificate. Undefined for an unknown token. */
-function holderOf(access: Access, { metadata, connection }: Exchange): Principal | undefined {
+/** A token takes precedence over a certificate. */
+export function holderOf(access: Access, { metadata, connection }: Exchange): Principal | TokenProblem {
   const { current } = access;
   const { authorization, token = authorization?.includes(' ') === true ? tokenIn(metadata) : authorization } =
     metadata;
-  if (token !== undefined) return current.holderOf(String(token));
+  if (token !== undefined) return access.find(String(token));
   return access.certifiedHolderOf(connection) ?? current.everybody;
 }
 

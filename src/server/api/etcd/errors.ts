@@ -1,4 +1,4 @@
-import { type ErrorKind, ServiceError } from '../../../protocol/errors.js';
+import { type ErrorKind, RevokedTokenError, ServiceError } from '../../../protocol/errors.js';
 import { REMOVED_KEYS_MAX } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
@@ -61,6 +61,7 @@ export function etcdError(name: keyof typeof ERRORS): GrpcError {
 /** The status for whatever a method has thrown; undefined for an internal error. */
 export function etcdErrorOf(error: unknown): GrpcError | undefined {
   if (error instanceof GrpcError) return error;
+  if (error instanceof RevokedTokenError) return etcdError('invalidToken');
   if (error instanceof ObstacleError) return etcdError(error.obstacle);
   if (error instanceof InputError) return new GrpcError(GRPC.invalidArgument, error.message);
   if (!(error instanceof ServiceError)) return undefined;

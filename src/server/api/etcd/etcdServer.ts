@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UNRESTRICTED } from '../../../config/tokensFile.js';
+import { type Principal, UNRESTRICTED } from '../../../config/tokensFile.js';
 import { SlotMap } from '../../../util/slotMap.js';
-import type { Exchange } from '../../../wire/grpc/exchange.js';
+import type { Exchange, ExchangeListener } from '../../../wire/grpc/exchange.js';
 import { type Eviction, GrpcServer } from '../../../wire/grpc/server.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
 import type { CallEvents } from '../../../wire/http/clientCall.js';
@@ -13,7 +13,7 @@ import type { Services } from '../../service/services.js';
 import { type Access, levelOf } from '../access.js';
 import type { EtcdApi } from '../apis.js';
 import { noteIn } from '../notes.js';
-import { admit, certificateProblemOf, revocationOf } from './authentication.js';
+import { admit, certificateProblemOf, holderOf, revocationOf } from './authentication.js';
 import { etcdError } from './errors.js';
 import type { EtcdMethod, EtcdParts } from './method.js';
 import { etcdMethods } from './methodTable.js';
@@ -28,6 +28,7 @@ import { SlowStreams } from './transport/slowStreams.js';
 import { StreamCall } from './transport/streamCall.js';
 import { UnaryCall } from './transport/unaryCall.js';
 import { unimplemented } from './unimplemented.js';
+import { DelayedCall } from './transport/delayedCall.js';
 
 /** As in etcd, this is above the limit on requests, which has an error of its own. */
 const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
@@ -100,6 +101,8 @@ export class EtcdServer implements EtcdApi {
         this.ofGateway.set(path, { ...shared, surface: 'etcd-gateway', encode });
     }
     access?.onChange(() => {
+      // A server that has dropped its state for a snapshot knows no tokens, and ends its calls as unavailable.
+      if (!services.cluster.isRunning) return;
       for (const [, call] of this.calls.all()) {
         const error = revocationOf(access, call.exchange, call.endpoint.method.needs, call.principal);
         if (error !== undefined) call.cancel(mayHaveWritten(call) ? etcdError('timedOut') : error);
@@ -122,9 +125,13 @@ export class EtcdServer implements EtcdApi {
     else if (found instanceof GrpcError) new GatewayExchange(call, false).fail(found);
     else if (!call.isGone) {
       const exchange = new GatewayExchange(call, 'open' in found.method);
-      const begun = this.begin(found, exchange);
-      // Base64 and the names of the fields make JSON longer than protobuf.
-      if (begun !== undefined) exchange.start(begun, found.request, 2 * found.messageBytesMax);
+      const start = (begun: EtcdCall | undefined): void => {
+        // Base64 and the names of the fields make JSON longer than protobuf.
+        if (begun !== undefined) exchange.start(begun, found.request, 2 * found.messageBytesMax);
+      };
+      const begun = this.beginOrWait(found, exchange);
+      if (begun instanceof Promise) void begun.then((begin) => call.isGone || start(begin()));
+      else start(begun);
     }
     return true;
   }
@@ -142,19 +149,47 @@ export class EtcdServer implements EtcdApi {
     for (const [, call] of this.calls.all()) if (call instanceof StreamCall) call.end(etcdError('stopped'));
   }
 
-  private serveGrpc(path: string, exchange: Exchange): EtcdCall | undefined {
+  private serveGrpc(path: string, exchange: Exchange): ExchangeListener | undefined {
     const endpoint = this.ofGrpc.get(path);
-    if (endpoint !== undefined) return this.begin(endpoint, exchange);
+    if (endpoint !== undefined) {
+      const begun = this.beginOrWait(endpoint, exchange);
+      if (!(begun instanceof Promise)) return begun;
+      const delayed = new DelayedCall();
+      void begun.then((begin) => delayed.proceed(begin));
+      return delayed;
+    }
     exchange.fail(
       unimplemented(path) ?? new GrpcError(GRPC.unimplemented, `unknown method ${path.slice(0, 100)}`),
     );
     return undefined;
   }
 
+  /** A call with an unknown token waits until this server has caught up. Its promise gives the function that begins it. */
+  private beginOrWait(
+    endpoint: Endpoint,
+    exchange: Exchange,
+  ): EtcdCall | undefined | Promise<() => EtcdCall | undefined> {
+    const { access } = this;
+    if (access === undefined) return this.begin(endpoint, exchange, UNRESTRICTED);
+    const { needs } = endpoint.method;
+    const found = holderOf(access, exchange);
+    if (found !== 'unknown' || needs === 'open')
+      return this.begin(endpoint, exchange, admit(access, found, needs));
+    return access.catchUp().then((failure) => () => {
+      if (failure === undefined)
+        return this.begin(endpoint, exchange, admit(access, holderOf(access, exchange), needs));
+      exchange.fail(etcdError('noLeader'));
+      return undefined;
+    });
+  }
+
   /** Undefined if the call has failed already, in which case its request is never buffered. */
-  private begin(endpoint: Endpoint, exchange: Exchange): EtcdCall | undefined {
+  private begin(
+    endpoint: Endpoint,
+    exchange: Exchange,
+    verdict: Principal | GrpcError,
+  ): EtcdCall | undefined {
     const { method, events } = endpoint;
-    const verdict = this.access === undefined ? UNRESTRICTED : admit(this.access, exchange, method.needs);
     if (verdict instanceof GrpcError) {
       const refused = { surface: endpoint.surface, method: method.name, startedAt: 0 };
       events.started(refused);

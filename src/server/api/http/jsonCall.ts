@@ -6,7 +6,7 @@ import { mediaTypeOf } from '../../../wire/http/message.js';
 import type { ReplyBody } from '../../../wire/http/slicedWrite.js';
 import { textOfUtf8 } from '../../../wire/http/utf8.js';
 import { type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
-import { ServiceError, type ErrorKind, errorTable } from '../../../protocol/errors.js';
+import { RevokedTokenError, ServiceError, type ErrorKind, errorTable } from '../../../protocol/errors.js';
 import { parseJson } from '../../../util/slices/parseJson.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 import { isShort } from '../../../util/slices/values.js';
@@ -78,7 +78,7 @@ const STATUSES: Partial<Record<ErrorKind, number>> = {
 
 /** Answers a failed call on keys or records with its status and one line of text. */
 export function answerFailure(call: HttpCall, error: unknown): void {
-  if (error instanceof PermissionError) refuse(call, error);
+  if (error instanceof PermissionError || error instanceof RevokedTokenError) refuse(call, error);
   else if (error instanceof TooLargeError) call.text(413, error.message);
   else if (error instanceof InputError) call.text(400, error.message);
   else if (error instanceof ServiceError) call.text(STATUSES[error.kind] ?? 503, error.message);
@@ -140,7 +140,7 @@ export function requestIdOf({ request }: HttpCall): RequestId | undefined {
 /** Sends the HTTP error response for a block store error or a service error. */
 export function answerError(call: HttpCall, error: unknown): void {
   const kind = error instanceof ServiceError ? error.kind : blockErrorOf(error);
-  if (error instanceof PermissionError) refuse(call, error);
+  if (error instanceof PermissionError || error instanceof RevokedTokenError) refuse(call, error);
   else if (error instanceof InputError) call.text(400, error.message);
   else if (error instanceof BlockTooLargeError) call.text(413, error.message);
   else if (kind !== undefined) {

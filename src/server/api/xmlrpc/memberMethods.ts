@@ -12,7 +12,7 @@ const CHANGE_HELP =
 /** The methods that list and change the members of the cluster. */
 export function memberMethods(service: MemberService): Method[] {
   const addressMethod = (kind: 'add' | 'move', help: string): Method => ({
-    changesMembers: true,
+    isAudited: true,
     ...method(
       `surfstore.${kind}Member`,
       'peer',

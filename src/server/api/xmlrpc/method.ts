@@ -41,8 +41,8 @@ export interface Method {
   readonly name: string;
   /** The permission required to call it. */
   readonly needs: Needs;
-  /** The audit log has such calls, besides those that need `operate`. */
-  readonly changesMembers?: true;
+  /** The audit log has such calls, besides those that need `operate` or `backup`. */
+  readonly isAudited?: true;
   /** How the call waits for memory. @default like any other */
   readonly waitsAs?: WaitKind | undefined;
   readonly parameters: readonly Parameter<unknown>[];

@@ -1,5 +1,8 @@
 import { toByteString } from '../../../util/bytes/byteStrings.js';
 import type { ReplicatedLog } from '../../service/replicatedLog.js';
+import type { Services } from '../../service/services.js';
+import { RevokedTokenError } from '../../../protocol/errors.js';
+import { TOKEN_REVOKED, tokenItemsOf, tokensIn } from '../../peers/forwardedTokens.js';
 import { raftMethod, raftMethods, withCrashedFault } from './assignmentMethods.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
@@ -9,6 +12,7 @@ import type { DashboardCalls } from '../../peers/dashboardCalls.js';
 import type { PeerProbes } from '../../peers/peerProbes.js';
 import { confirmationOf } from '../../peers/confirmationHeader.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
+import { carriedByXml } from '../../../wire/xmlrpc/index.js';
 
 type PeerReplica = Pick<Replica, 'node' | 'receiver'>;
 
@@ -28,18 +32,19 @@ interface Peers {
 /** The XML-RPC methods that only other servers call: the server side of `PeerNetwork`. */
 export function peerMethods(
   replica: PeerReplica,
-  log: ReplicatedLog,
+  { log, tokens }: Pick<Services, 'log' | 'tokens'>,
   dashboard: OwnDashboard,
   peers: Peers,
 ): MethodsForPeers {
   return {
-    reports: reportMethods(dashboard, peers),
+    reports: reportMethods(dashboard, tokens, peers),
     requests: requestMethods(replica, log).map((each) => withCrashedFault(replica.node, each)),
   };
 }
 
 function reportMethods(
   dashboard: OwnDashboard,
+  tokens: Services['tokens'],
   { members, probes, reached, dashboardCalls }: Peers,
 ): Method[] {
   return [
@@ -82,6 +87,15 @@ function reportMethods(
       'Only for the servers of this cluster: whether the tokens of this server have this digest. Answers when crashed too.',
       ([digest]) => probes.hasTokens(digest),
     ),
+    method(
+      'surfstore.tokenReport',
+      'peer',
+      [],
+      'string',
+      'Only for the servers of this cluster: the lines of the file of tokens without their secrets, and the last uses of ' +
+        'tokens at this server, as JSON. Answers when crashed too.',
+      () => carriedByXml(tokens.reportText()),
+    ),
   ];
 }
 
@@ -94,17 +108,25 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
     method(
       'surfstore.propose',
       'peer',
-      [textOrBytes('command'), serverId('from')],
+      [textOrBytes('command'), serverId('from'), optional(text('tokens'))],
       'string',
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
-      ([command, from], { caller }) =>
-        log.proposeForwarded(
-          typeof command === 'string' ? command : toByteString(command),
-          from,
-          caller,
-          (propose) => heard(from, propose),
-        ),
+      async ([command, from, tokens], { caller }) => {
+        try {
+          return await log.proposeForwarded(
+            typeof command === 'string' ? command : toByteString(command),
+            from,
+            caller,
+            (propose) => heard(from, propose),
+            tokensIn(tokens ?? tokenItemsOf(caller)[0]),
+          );
+        } catch (error) {
+          // A fault could not be told from a refusal of the follower's own token.
+          if (error instanceof RevokedTokenError) return TOKEN_REVOKED;
+          throw error;
+        }
+      },
       { waitsAs: 'forwarded' },
     ),
     method(
@@ -116,7 +138,7 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
         'the call. On the leader only.',
       ([from], { caller }) =>
         heard(from, () =>
-          log.readAsLeader(caller, from, confirmationOf(caller)).then(() => node.lastApplied),
+          log.readAsLeader({ caller }, from, confirmationOf(caller)).then(() => node.lastApplied),
         ),
     ),
     appendEntries,

@@ -27,7 +27,7 @@ export function revisionMethods(operations: readonly JsonOperation[]): Method[] 
       `${operation.help} ${COMMON}`,
       async ([given], { principal, caller }) =>
         xmlOf(await runOperation(operation, await caller.ticket.run(membersOf(given)), principal, caller)),
-      { waitsAs: operation.waitsAs },
+      { waitsAs: operation.waitsAs, ...(operation.needs === 'peer' && { isAudited: true }) },
     ),
   );
 }
@@ -42,8 +42,7 @@ function* membersOf(given: ReadonlyMap<string, ParsedValue>): Sliced<JsonObject>
 function* memberOf(name: string, value: ParsedValue): Sliced<unknown> {
   if (name === 'value') return yield* valueIn(value);
   if (value === null) return value;
-  // A long retention time exceeds the integers of XML-RPC.
-  if (name.endsWith('_for_ms') && typeof value === 'string' && /^\d+$/.test(value)) return Number(value);
+  if (isLongTime(name) && typeof value === 'string' && /^\d+$/.test(value)) return Number(value);
   if (name === 'hashlist') return hashListFromXml(value);
   if (name === 'file' || name === 'prefix') return nameText(name, value);
   if (name === 'key' || name === 'name') return anyName(name, value);
@@ -51,10 +50,15 @@ function* memberOf(name: string, value: ParsedValue): Sliced<unknown> {
   if (!Array.isArray(value) || value.length > STEPS_MAX) return value;
   if (name === 'files' || name === 'keys')
     return value.map((each) => (name === 'keys' ? anyName : nameText)('a name', each));
-  if (name !== 'steps') return value;
+  if (name !== 'steps' && name !== 'tokens') return value;
   const steps: unknown[] = [];
   for (const step of value) steps.push(step instanceof Map ? yield* membersOf(step) : null);
   return steps;
+}
+
+/** A date, or a long retention time, exceeds the integers of XML-RPC. */
+function isLongTime(name: string): boolean {
+  return name.endsWith('_for_ms') || name === 'expires_at' || name === 'last_used_at';
 }
 
 /** Like `nameText`, but base64 may also hold a binary name. */
@@ -79,7 +83,7 @@ function* valueIn(given: ParsedValue): Sliced<unknown> {
 function xmlOf(value: unknown, name = ''): XmlRpcValue {
   if (
     ['revision', 'oldest', 'before', 'replaced', 'collected', 'tokens_revision'].includes(name) ||
-    name.endsWith('_for_ms')
+    isLongTime(name)
   )
     return String(value);
   if (typeof value === 'string') return nameToXml(value);

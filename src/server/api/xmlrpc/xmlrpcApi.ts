@@ -18,6 +18,7 @@ import { type Access, isAudited, levelOf } from '../access.js';
 import { noteOf } from '../notes.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
 import { anyArray, text } from './validate.js';
+import { tokenItemsOf } from '../../peers/forwardedTokens.js';
 
 /** Other spellings in the assignment's prose, without prefix and in lower case. */
 const ALIASES: ReadonlyMap<string, string> = new Map([
@@ -96,7 +97,7 @@ export class XmlRpcApi implements MethodDirectory {
     };
     const verdict = this.access?.check(call, method.needs, method.name) ?? UNRESTRICTED;
     if (verdict instanceof ServiceError) return translate(verdict);
-    if (isAudited(method.needs) || method.changesMembers === true) {
+    if (isAudited(method.needs) || method.isAudited === true) {
       const shown = params
         .slice(0, method.parameters.length)
         .map((each) => (typeof each === 'object' ? '...' : each));
@@ -220,7 +221,9 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
       `Only for the servers of this cluster: makes up to ${MULTICALL_MAX} calls of ${PROPOSE} at the same time. Takes the ` +
         'parameters of each as an array; gives the results as system.multicall does.',
       async ([proposals], { caller }) =>
-        (await callTogether(directory(), PROPOSE, 'proposal', proposals, caller)).map(resultOf),
+        (await callTogether(directory(), PROPOSE, 'proposal', withTokens(proposals, caller), caller)).map(
+          resultOf,
+        ),
       { waitsAs: 'forwarded' },
     ),
   ];
@@ -318,6 +321,13 @@ function callTogether(
       }
     }),
   );
+}
+
+/** Gives each proposal its own item of the header, unless one item stands for all. */
+function withTokens(proposals: readonly ParsedValue[], context: CallContext): readonly ParsedValue[] {
+  const items = tokenItemsOf(context);
+  if (items.length < 2) return proposals;
+  return proposals.map((params, at) => (Array.isArray(params) ? [...params, items[at] ?? ''] : params));
 }
 
 async function updateFiles(
