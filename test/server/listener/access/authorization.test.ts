@@ -138,9 +138,7 @@ describe('a server with tokens', () => {
       await server.change([...without('read'), `read ${tokenOf('new')} new monitor`]);
       connection.socket.write(request);
       await connection.closed;
-      expect(connection.received()).to.include(
-        '401 notAllowed: this server does not know the token, or it has expired',
-      );
+      expect(connection.received()).to.include('401 notAllowed: this server does not know the token');
       expect((await server.ask('GET /keys', [bearer('new')])).status).to.equal(200);
     });
 
