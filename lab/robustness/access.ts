@@ -28,6 +28,8 @@ export function linesOf({ peer, write }: Tokens): string[] {
 
 interface RequestOptions {
   readonly method?: string;
+  /** @default the token of the workloads */
+  readonly token?: string;
   /** An object is sent as JSON. */
   readonly body?: Buffer | object;
   /** The client hangs up after this long. */
@@ -96,7 +98,13 @@ export class Access {
   async request(
     id: number,
     path: string,
-    { body, method = body ? 'POST' : 'GET', timeoutMs = LONG_TIMEOUT_MS, stallMs = 0 }: RequestOptions = {},
+    {
+      body,
+      method = body ? 'POST' : 'GET',
+      timeoutMs = LONG_TIMEOUT_MS,
+      stallMs = 0,
+      token = this.tokens.write,
+    }: RequestOptions = {},
   ): Promise<{ status: number; body: Buffer }> {
     const isJson = body !== undefined && !Buffer.isBuffer(body);
     const call = (this.isSecure ? secureRequest : plainRequest)({
@@ -104,7 +112,7 @@ export class Access {
       ...(this.isSecure && { ca: readFileSync(this.ca) }),
       headers: {
         ...(isJson && { 'Content-Type': 'application/json' }),
-        ...(this.isSecure && { Authorization: `Bearer ${this.tokens.write}` }),
+        ...(this.isSecure && { Authorization: `Bearer ${token}` }),
       },
       signal: AbortSignal.timeout(timeoutMs),
     });

@@ -88,6 +88,17 @@ export const scenarios = {
     run: { workloads: ['files'], faults: ['enable-tls', 'rotation'] },
     seconds: 85,
   },
+  tokens: {
+    about:
+      'tokens are added and revoked, and no server that is behind accepts an old one or refuses a new one',
+    run: {
+      workloads: ['tokens', 'appends'],
+      faults: ['kill', 'partition', 'pause', 'snapshot'],
+      rounds: 3,
+      secure: true,
+    },
+    seconds: 70,
+  },
   upgrade: {
     about: 'a rolling upgrade from the last release, and a downgrade',
     run: { workloads: ['files', 'revisions', 'sync'], faults: ['upgrade'], rounds: 2 },

@@ -297,6 +297,14 @@ describe('the health status', () => {
       ]);
     });
 
+    it('warns once of a token in use that expires, however many servers have seen it', () => {
+      const { atMs } = concerned(0, {}).sample ?? { atMs: 0 };
+      const concerns = { expiringTokens: [{ name: 'laptop', atMs: atMs + 2.5 * 24 * 3_600_000 }] };
+      const told = verdict(fiveServers({ 0: concerned(0, concerns), 1: concerned(1, concerns) }));
+      expect([told.level, told.warnings.length]).to.deep.equal(['healthy', 1]);
+      expect(told.warnings[0]).to.include('tokens that are in use expire (laptop within 3 days)');
+    });
+
     it('warns of open writes, of tokens at risk, and of lost leaders that no server has seen itself', () => {
       const told = verdict(
         fiveServers({

@@ -45,9 +45,9 @@ export const access: readonly Mutation[] = [
     killer: { file: 'test/server/listener/access/authorization.test.ts', grep: 'a wrong token even while' },
     edits: [
       {
-        file: 'src/server/api/access.ts',
-        find: 'current.holderOf(token);',
-        replace: '(current.holderOf(token) ?? current.everybody);',
+        file: 'src/server/api/tokenHolders.ts',
+        find: "if (holder === undefined) return 'unknown';",
+        replace: 'if (holder === undefined) return this.file.current.everybody;',
       },
     ],
   },
@@ -261,6 +261,50 @@ export const access: readonly Mutation[] = [
         file: 'src/server/api/access.ts',
         find: 'before.grants.every(',
         replace: 'before.grants.slice(1).every(',
+      },
+    ],
+  },
+  {
+    id: 'ac20',
+    title: 'a new leader accepts writes before it has applied the revocations',
+    source: 'ours',
+    killer: { file: 'test/server/replica/revocationGate.test.ts', grep: 'lets a new leader apply' },
+    edits: [
+      { file: 'src/server/replica/revocationGate.ts', find: 'this.role = { hasRead: false };', replace: '' },
+    ],
+  },
+  {
+    id: 'ac21',
+    title: 'the leader checks no token of a batch but the first',
+    source: 'ours',
+    killer: { file: 'test/e2e/replicatedTokens.test.ts', grep: 'for each forwarded write of a batch' },
+    edits: [
+      { file: 'src/server/api/xmlrpc/xmlrpcApi.ts', find: 'items.length < 2', replace: 'items.length < 200' },
+    ],
+  },
+  {
+    id: 'ac22',
+    title: 'the watches of a revoked token go on',
+    source: 'ours',
+    killer: { file: 'test/e2e/replicatedTokens.test.ts', grep: 'lose their watches' },
+    edits: [
+      {
+        file: 'src/server/listener/accessControl.ts',
+        find: 'if (isQueued) return;',
+        replace: 'if (!isQueued) return;',
+      },
+    ],
+  },
+  {
+    id: 'ac23',
+    title: 'a server that is behind calls a new token wrong',
+    source: 'ours',
+    killer: { file: 'test/e2e/replicatedTokens.test.ts', grep: 'are not called wrong' },
+    edits: [
+      {
+        file: 'src/server/api/access.ts',
+        find: "this.lookUp(headers) !== 'unknown'",
+        replace: "this.lookUp(headers) !== 'expired'",
       },
     ],
   },

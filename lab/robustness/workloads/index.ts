@@ -9,6 +9,7 @@ import { locks } from './locks.js';
 import { mutexes } from './mutexes.js';
 import { revisions } from './revisions.js';
 import { sync } from './sync.js';
+import { tokens } from './tokens.js';
 import { undo } from './undo.js';
 import type { Workload } from './workload.js';
 import { writes } from './writes.js';
@@ -27,5 +28,6 @@ export const workloads: Readonly<Record<string, Workload>> = {
   undo,
   authors,
   follow,
+  tokens,
   writes,
 };

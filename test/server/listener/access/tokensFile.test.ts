@@ -63,6 +63,14 @@ describe('files of secrets', () => {
       }
     });
 
+    it('is compared without the lines of clients that the cluster has imported or revoked', () => {
+      const digestOf = (text: string, isInCluster: boolean): string =>
+        parseTokens(text, 'tokens').digest(() => isInCluster);
+      expect(digestOf(`${PEER}read ${TWO}`, true)).to.equal(digestOf(PEER, true));
+      expect(digestOf(`${PEER}read ${TWO}`, false)).not.to.equal(digestOf(PEER, false));
+      expect(digestOf(`${PEER}peer ${TWO}`, true)).not.to.equal(digestOf(PEER, true));
+    });
+
     it('gives the level backup to operate, and neither to write nor write to it', () => {
       expect([isAtLeast('operate', 'backup'), isAtLeast('backup', 'read')]).to.deep.equal([true, true]);
       expect([isAtLeast('write', 'backup'), isAtLeast('backup', 'write')]).to.deep.equal([false, false]);
