@@ -2,7 +2,7 @@ import type { PendingCall } from '../../driver/pendingRequests.js';
 import type { RaftNode } from '../../driver/raftNode.js';
 import type { Urgency } from '../../driver/urgency.js';
 import type { CommandResult } from '../../protocol/command.js';
-import { RevokedTokenError } from '../../protocol/errors.js';
+import { RevokedTokenError, ServiceError } from '../../protocol/errors.js';
 import type { ProposalReply } from '../../raft/output.js';
 import type { TokenTable } from '../stateMachine/tokenTable.js';
 import type { LevelGate } from '../upgrade/levelGate.js';
@@ -37,7 +37,12 @@ export class RevocationGate {
     const { role } = this;
     if (tokens?.some((digest) => this.table.get(digest) === 'revoked') === true)
       throw new RevokedTokenError();
-    if (tokens === undefined || role.hasRead) return this.next.propose(command, replyAfter, urgency);
+    try {
+      if (tokens === undefined || role.hasRead) return this.next.propose(command, replyAfter, urgency);
+    } catch (error) {
+      // Nor need a new leader have applied the rise of the level, and a revocation must not be refused for that.
+      if (role.hasRead || !(error instanceof ServiceError) || error.kind !== 'levelTooLow') throw error;
+    }
     const read = this.node.read();
     let { cancel } = read;
     const promise = read.promise.then(() => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { RevokedTokenError } from '../../../src/protocol/errors.js';
+import { RevokedTokenError, ServiceError } from '../../../src/protocol/errors.js';
 import { RevocationGate } from '../../../src/server/replica/revocationGate.js';
 import { TokenTable } from '../../../src/server/stateMachine/tokenTable.js';
 
@@ -22,6 +22,7 @@ describe('the gate for revoked tokens', () => {
       { read: () => ({ promise: new Promise((resolve) => reads.push(resolve)), cancel }) },
       {
         propose: (command) => {
+          if (command === 'new' && table.isEmpty) throw new ServiceError('levelTooLow', 'not yet');
           proposed.push(command);
           return { promise: Promise.resolve('applied'), cancel };
         },
@@ -50,6 +51,13 @@ describe('the gate for revoked tokens', () => {
     reads[1]?.();
     expect(await late).to.be.instanceOf(RevokedTokenError);
     expect(proposed).to.deep.equal(['first']);
+  });
+
+  it('lets a new leader apply its log before it finds the feature level too low', async () => {
+    const { promise } = gate.propose('new');
+    table.revoke([DIGEST]);
+    reads[0]?.();
+    expect(await promise).to.equal('applied');
   });
 
   it('does not count a read of an earlier term', async () => {
