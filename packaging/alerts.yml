@@ -58,11 +58,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot use its block store. surfstore health says why.'
 
+      # Lower the limit if an issuer such as Let's Encrypt renews the certificate later than this.
       - alert: SurfStoreCertificateExpires
-        expr: surfstore_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        expr: surfstore_tls_certificate_expiry_timestamp_seconds - time() < 60 * 86400
         labels: { severity: warning }
         annotations:
-          summary: A certificate of {{ $labels.instance }} expires within 14 days. Renew it.
+          summary: A certificate of {{ $labels.instance }} expires within 60 days. surfstore health names the command.
 
       - alert: SurfStoreHooksOpen
         expr: surfstore_server_hooks_open == 1

@@ -1,5 +1,5 @@
 import { generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:crypto';
-import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname } from 'node:path';
 import { domainToASCII } from 'node:url';
@@ -11,10 +11,12 @@ import {
   authorityCertificate,
   clientCertificate,
   CURVE,
+  recordedDays,
   serverCertificate,
   type Authority,
-  type Validity,
+  type ChosenValidity,
 } from './issuing.js';
+import { createKeyFile, replaceFile } from './ownedFiles.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const AUTHORITY_DAYS = 3650;
@@ -23,10 +25,11 @@ const LOOPBACK_HOSTS = ['localhost', '127.0.0.1', '::1'];
 const KEY_BLOCK = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*?-----END [A-Z ]*PRIVATE KEY-----/g;
 const PRIVATE = { mode: 0o600, flush: true };
 
-/** A server certificate that was written. */
+/** A certificate that was written. That of a client has no hosts. */
 export interface IssuedCertificate {
   readonly hosts: readonly string[];
   readonly endsAt: Date;
+  readonly authorityEndsAt: Date;
 }
 
 /**
@@ -47,7 +50,7 @@ export class CertificateFolder {
   }
 
   /** Creates a certificate authority and issues a server certificate from it. */
-  async create(hosts: readonly string[], days: number): Promise<IssuedCertificate> {
+  async create(hosts: readonly string[], days?: number): Promise<IssuedCertificate> {
     const names = hosts.map(nameOf);
     const taken = [...Object.values(this.paths), this.caKeyPath].find((path) => existsSync(path));
     if (taken !== undefined)
@@ -62,47 +65,69 @@ export class CertificateFolder {
   /**
    * Issues a certificate from the newest authority, for these hosts and for those of the current certificate, because
    * callers may use either name while a server moves. Creates the key and ca.crt if they are missing.
+   *
+   * @param days by default the length that the current certificate records, or else as long as the authority lasts
+   * @param dropped hosts of the current certificate that the new one omits
    */
-  async renew(hosts: readonly string[], days: number): Promise<IssuedCertificate> {
-    const { paths } = this;
-    const authority = this.signer();
-    const earlier = existsSync(paths.certificate) ? hostsOf(this.certificatesAt(paths.certificate)[0]) : [];
-    const names = [...new Set([...hosts, ...earlier, ...LOOPBACK_HOSTS].map(nameOf))];
-    const hasKey = existsSync(paths.key);
-    const key = hasKey ? keyOf(paths.key, textAt(paths.key)) : newKey();
-    const validity = this.validity(days, endOf(authority.certificate));
-    const certificate = await serverCertificate(authority, key, names, validity);
-    mkdirSync(this.directory, { recursive: true });
-    if (!existsSync(paths.ca)) replace(paths.ca, authority.certificate.toString());
-    if (!hasKey) writeFileSync(paths.key, pemOf(key), { ...PRIVATE, flag: 'wx' });
-    replace(paths.certificate, certificate);
-    return { hosts: names, endsAt: validity.notAfter };
+  async renew(
+    hosts: readonly string[],
+    days?: number,
+    dropped: readonly string[] = [],
+  ): Promise<IssuedCertificate> {
+    return this.issueServer(this.signer(), this.namesWith(hosts, dropped), days);
   }
 
-  /** Writes a client certificate to `STEM.crt`, and a key to `STEM.key` unless that exists. @returns the expiry */
-  async issueClient(name: string, stem: string, days: number): Promise<Date> {
+  /**
+   * Prepares a change of the hosts, so that it can be refused before anything else has changed. The authority stays the
+   * same, because the servers may not trust a newer one yet.
+   *
+   * @returns a function that writes the certificate; undefined if the current one serves
+   */
+  prepareHosts(hosts: readonly string[], dropped: readonly string[]): (() => Promise<unknown>) | undefined {
+    const [current] = this.certificatesAt(this.paths.certificate);
+    const names = this.namesWith(hosts, dropped);
+    const covers = (name: string): boolean =>
+      (isIP(name) === 0 ? current.checkHost(name) : current.checkIP(name)) !== undefined;
+    const isComplete = hosts.map(nameOf).every(covers);
+    if (isComplete && hostsOf(current).every((host) => names.includes(nameOf(host)))) return undefined;
+    const { caKeyPath } = this;
+    const issuer = existsSync(caKeyPath)
+      ? this.authorities().find(({ certificate }) => isVouchedFor(current, certificate))
+      : undefined;
+    if (issuer !== undefined) return () => this.issueServer(issuer, this.namesWith(hosts, dropped));
+    // A host that is no longer used does not justify a refusal.
+    if (isComplete) return undefined;
+    throw new ConfigError(
+      `${this.paths.certificate} lacks ${hosts.filter((host) => !covers(nameOf(host))).join(', ')}, and the key of its authority is not in ` +
+        `${caKeyPath}; nothing was changed: name that file with --ca-key, or get such a certificate from its issuer`,
+    );
+  }
+
+  /** Writes a client certificate to `STEM.crt`, and a key to `STEM.key` unless that exists. @param days as for {@link renew} */
+  async issueClient(name: string, stem: string, days?: number): Promise<IssuedCertificate> {
     const authority = this.signer();
-    const keyPath = `${stem}.key`;
-    const hasKey = existsSync(keyPath);
-    const key = hasKey ? keyOf(keyPath, textAt(keyPath)) : newKey();
-    if (this.authorities().some((each) => each.key.equals(key)))
-      throw new ConfigError(`${keyPath} is the key of the authority; choose another name for the client`);
-    const validity = this.validity(days, endOf(authority.certificate));
-    const certificate = await clientCertificate(authority, key, name, validity);
-    if (!hasKey) writeFileSync(keyPath, pemOf(key), { ...PRIVATE, flag: 'wx' });
-    replace(`${stem}.crt`, certificate);
-    return validity.notAfter;
+    const paths = { certificate: `${stem}.crt`, key: `${stem}.key` };
+    return this.issue(authority, paths, [], days, (key, validity) => {
+      if (this.authorities().some((each) => each.key.equals(key)))
+        throw new ConfigError(`${paths.key} is the key of the authority; choose another name for the client`);
+      return clientCertificate(authority, key, name, validity);
+    });
   }
 
   /** Adds a new authority to those that are trusted. The keys of the earlier ones are not needed. */
   async addAuthority(): Promise<void> {
     const trusted = this.certificatesAt(this.paths.ca);
     if (existsSync(this.caKeyPath)) this.authorities();
-    replace(this.paths.ca, [...trusted, await this.makeAuthority()].join(''));
+    replaceFile(this.paths.ca, [...trusted, await this.makeAuthority()].join(''));
   }
 
-  /** Removes all authorities except the newest from ca.crt. @returns the number of authorities that were removed */
-  dropOldAuthorities(): number {
+  /**
+   * Removes all authorities except the newest from ca.crt.
+   *
+   * @param check may refuse the change by throwing
+   * @returns the number of authorities that were removed
+   */
+  dropOldAuthorities(check?: (newest: X509Certificate) => void): number {
     const { paths } = this;
     const trusted = this.certificatesAt(paths.ca);
     const newest = trusted.at(-1) ?? trusted[0];
@@ -110,13 +135,55 @@ export class CertificateFolder {
       throw new ConfigError(
         `${paths.certificate} is still from an old authority, and nothing was changed; run --renew, and copy the files to all servers first`,
       );
-    replace(paths.ca, newest.toString());
+    if (trusted.length > 1) check?.(newest);
+    replaceFile(paths.ca, newest.toString());
     return trusted.length - 1;
+  }
+
+  private namesWith(hosts: readonly string[], dropped: readonly string[]): string[] {
+    const { certificate } = this.paths;
+    const earlier = existsSync(certificate) ? hostsOf(this.certificatesAt(certificate)[0]).map(nameOf) : [];
+    const kept = earlier.filter((name) => !dropped.map(nameOf).includes(name));
+    return [...new Set([...hosts.map(nameOf), ...kept, ...LOOPBACK_HOSTS])];
+  }
+
+  private async issueServer(
+    authority: Authority,
+    names: string[],
+    days?: number,
+  ): Promise<IssuedCertificate> {
+    const { paths } = this;
+    mkdirSync(this.directory, { recursive: true });
+    const issued = await this.issue(authority, paths, names, days, (key, validity) =>
+      serverCertificate(authority, key, names, validity),
+    );
+    if (!existsSync(paths.ca)) replaceFile(paths.ca, authority.certificate.toString());
+    return issued;
+  }
+
+  private async issue(
+    authority: Authority,
+    paths: Readonly<Record<'certificate' | 'key', string>>,
+    hosts: readonly string[],
+    days: number | undefined,
+    sign: (key: KeyObject, validity: ChosenValidity) => Promise<string>,
+  ): Promise<IssuedCertificate> {
+    const hasKey = existsSync(paths.key);
+    const key = hasKey ? keyOf(paths.key, textAt(paths.key)) : newKey();
+    const length =
+      days ??
+      (existsSync(paths.certificate) ? recordedDays(this.certificatesAt(paths.certificate)[0]) : undefined);
+    const validity = this.validity(length, endOf(authority.certificate));
+    const certificate = await sign(key, validity);
+    if (!hasKey) createKeyFile(paths.key, pemOf(key), paths.certificate);
+    replaceFile(paths.certificate, certificate);
+    return { hosts, endsAt: validity.notAfter, authorityEndsAt: new Date(endOf(authority.certificate)) };
   }
 
   private async makeAuthority(): Promise<string> {
     const key = newKey();
-    const certificate = await authorityCertificate(key, this.validity(AUTHORITY_DAYS));
+    const { notBefore, notAfter } = this.validity(AUTHORITY_DAYS);
+    const certificate = await authorityCertificate(key, { notBefore, notAfter });
     mkdirSync(dirname(this.caKeyPath), { recursive: true });
     const earlier = existsSync(this.caKeyPath) ? readFileSync(this.caKeyPath) : undefined;
     if (earlier?.includes(0) === true)
@@ -167,11 +234,17 @@ export class CertificateFolder {
     return certificatesOf(path, textAt(path));
   }
 
-  /** The validity period. It begins a day ago, for machines whose clock is behind. */
-  private validity(days: number, latestEnd = Infinity): Validity {
+  /**
+   * The validity period. It begins up to a day ago, for machines whose clock is behind. That time and the last second
+   * count towards its length, as they do for a verifier that limits the length.
+   */
+  private validity(days: number | undefined, latestEnd = Infinity): ChosenValidity {
+    const lengthMs = (days ?? Infinity) * DAY_MS;
+    const startMs = this.now - Math.min(DAY_MS, lengthMs / 24);
     return {
-      notBefore: new Date(this.now - DAY_MS),
-      notAfter: new Date(Math.min(this.now + days * DAY_MS, latestEnd)),
+      days,
+      notBefore: new Date(startMs),
+      notAfter: new Date(Math.min(startMs + lengthMs - 1_000, latestEnd)),
     };
   }
 }
@@ -203,10 +276,4 @@ function pemOf(key: KeyObject): string {
 
 function textAt(path: string): string {
   return utf8Text(readFileSync(path), path, ConfigError);
-}
-
-/** A running server reads the old file or the new one, never a part. */
-function replace(path: string, text: string): void {
-  writeFileSync(`${path}.new`, text, { flush: true });
-  renameSync(`${path}.new`, path);
 }

@@ -12,6 +12,18 @@ export interface Validity {
   readonly notAfter: Date;
 }
 
+/** The validity period of a server's or client's certificate. */
+export interface ChosenValidity extends Validity {
+  /** The length that the user has asked for. The subject records it, for the next renewal. */
+  readonly days?: number | undefined;
+}
+
+/** The length that a certificate records; undefined if it was to last as long as its authority. */
+export function recordedDays({ subject }: X509Certificate): number | undefined {
+  const days = /^OU=(\d+) days$/m.exec(subject)?.[1];
+  return days === undefined ? undefined : Number(days);
+}
+
 /** A certificate authority that can sign. */
 export interface Authority {
   readonly certificate: X509Certificate;
@@ -38,7 +50,7 @@ export function serverCertificate(
   authority: Authority,
   key: KeyObject,
   hosts: readonly string[],
-  validity: Validity,
+  validity: ChosenValidity,
 ): Promise<string> {
   return leafCertificate(authority, key, 'CN=SurfStore server', validity, [
     new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
@@ -53,7 +65,7 @@ export function clientCertificate(
   authority: Authority,
   key: KeyObject,
   name: string,
-  validity: Validity,
+  validity: ChosenValidity,
 ): Promise<string> {
   return leafCertificate(authority, key, `CN=${name}`, validity, [
     new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth]),
@@ -63,11 +75,12 @@ export function clientCertificate(
 async function leafCertificate(
   authority: Authority,
   key: KeyObject,
-  subject: string,
-  validity: Validity,
+  commonName: string,
+  { days, ...validity }: ChosenValidity,
   purpose: readonly x509.Extension[],
 ): Promise<string> {
   const publicKey = publicKeyOf(key);
+  const subject = days === undefined ? commonName : `OU=${days} days, ${commonName}`;
   const issuer = new x509.X509Certificate(authority.certificate.toString());
   return signed(authority.key, {
     ...{ subject, issuer: issuer.subjectName, publicKey, ...validity },

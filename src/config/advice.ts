@@ -4,7 +4,7 @@ import { shellWord } from '../util/shellWord.js';
 /** Quoted text is the user's, and may look like a command. */
 const QUOTED = /"(?:[^"\\]|\\.)*"|(?<=[\s$])(?:'[^']*'|\\')+/;
 const COMMAND =
-  /(?<!\S)surfstore (health|status|init(?! is)|rm|backup retire|history (?:keep|compact)|blocks (?:verify|gc)|member (?:list|add|remove|move))(?=[.,;:)]?(?:\s|$))/;
+  /(?<!\S)surfstore (certs(?= --(?:renew|new-ca))|health|status|init(?! is)|rm|backup retire|history (?:keep|compact)|blocks (?:verify|gc)|member (?:list|add|remove|move))(?=[.,;:)]?(?:\s|$))/;
 const QUOTED_OR_COMMAND = new RegExp(`${QUOTED.source}|${COMMAND.source}`, 'g');
 const HAS_TIMEOUT = /^(?:rm|history|member|blocks verify)/;
 const BEGINS_WITH_ADDRESSES = /^ \S+:\d+'? /;
@@ -15,6 +15,8 @@ export interface ClusterAccess {
   /** The cluster argument, as a word for a shell. */
   readonly word: string;
   readonly isFile: boolean;
+  /** Whether the argument leads to the key of the authority, as on the administrator's machine. */
+  readonly hasCaKey?: boolean;
   /** The flag `--timeout` with its value, after a space. */
   readonly timeout?: string | undefined;
 }
@@ -23,11 +25,15 @@ export interface ClusterAccess {
  * Inserts the cluster into each command of a message. Servers and shared modules write their advice without it, as in
  * `surfstore blocks verify`, because only the program that shows the message knows how its user reaches the cluster.
  */
-export function completeCommands(text: string, { word, isFile, timeout = '' }: ClusterAccess): string {
+export function completeCommands(
+  text: string,
+  { word, isFile, hasCaKey = false, timeout = '' }: ClusterAccess,
+): string {
   return text.replaceAll(QUOTED_OR_COMMAND, (found, name: string | undefined, at: number) => {
     const rest = text.slice(at + found.length);
     if (name === undefined || `${rest} `.startsWith(` ${word} `)) return found;
     if (name === 'member list' && BEGINS_WITH_ADDRESSES.test(rest)) return found;
+    if (name === 'certs') return `${found} ${hasCaKey ? word : 'FOLDER'}`;
     // These two commands take the new address from the file.
     const cluster = !isFile && /add|\bmove/.test(name) ? 'CLUSTER_FILE' : word;
     const lacksId = /^member (?!list)/.test(name) && !/^ \d/.test(rest);

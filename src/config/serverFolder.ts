@@ -13,7 +13,7 @@ export const ADMIN_FILE = 'admin.env';
 const DATA_SUFFIX = '-data';
 
 /** The paths of a servers' folder. */
-interface ServerFolder {
+export interface ServerFolder {
   readonly clusterFile: string;
   readonly tokens: string;
   readonly tls: string;

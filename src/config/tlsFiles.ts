@@ -20,6 +20,8 @@ export interface TlsFiles {
   readonly serial: string;
   /** When the certificate or its issuer's certificate expires, in milliseconds since 1970. */
   readonly endsAt: number;
+  /** When the last of the trusted authorities expires. */
+  readonly authorityEndsAt: number;
 }
 
 /** The files in the directory of `--tls`; the names are those in a TLS secret of Kubernetes. */
@@ -107,6 +109,7 @@ function parse(paths: Three, texts: Three): TlsFiles {
     ca: texts.ca,
     serial: leaf.serialNumber,
     endsAt,
+    authorityEndsAt: Math.max(...authorities.map(endOf)),
   };
 }
 

@@ -2,6 +2,7 @@ import { describeFencing } from '../protocol/levels.js';
 import { slowDiskText } from '../driver/peerProblems.js';
 import { backupWarnings, latestReport } from './backupNotes.js';
 import { exhaustedBudgetText } from './budgetNotes.js';
+import { expiresSoon, expiryText, renewalAdvice } from './certificateNotes.js';
 import {
   hasLost,
   hearEachOther,
@@ -26,7 +27,6 @@ const LAG_SECONDS = 5;
 const STALL_MS = 250;
 /** The fraction of `--state-bytes-max` from which a server is reported as nearly full. */
 const NEARLY_FULL = 0.9;
-const CERTIFICATE_DAYS = 14;
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** More unplanned elections than this within `RECENT_MINUTES` trigger a warning. */
 const ELECTIONS_MAX = 3;
@@ -144,8 +144,10 @@ function notesOfResources(sample: Sample): string[] {
       `server ${id} has a full heap, so writes that add data are refused: ${toMiB(memory.heapBytes)} of ${toMiB(memory.heapBytesMax)} MiB are in use`,
     );
   // Open connections outlive a certificate, so the cluster works until a server is restarted.
-  if (certificateDays(sample) <= 0)
-    notes.push(`the certificate of server ${id} has expired: renew it before any server is restarted`);
+  if (certificateMs(sample) <= 0)
+    notes.push(
+      `the certificate of server ${id} has expired, so restart no server: ${renewalAdvice(sample.concerns.authorityEndsAtMs, sample.atMs)}`,
+    );
   return notes;
 }
 
@@ -223,9 +225,11 @@ export function warningsOf(
     if (all.length > 0) warnings.push(text(serverNames(all.map(({ id }) => id)), all));
   };
   warn(
-    (sample) => certificateDays(sample) > 0 && certificateDays(sample) <= CERTIFICATE_DAYS,
-    (names, all) =>
-      `a certificate of ${names} expires ${daysText(Math.min(...all.map(certificateDays)))}: renew it`,
+    (sample) => certificateMs(sample) > 0 && expiresSoon(certificateMs(sample), 0),
+    (names, all) => {
+      const first = all.reduce((a, b) => (certificateMs(b) < certificateMs(a) ? b : a));
+      return `a certificate of ${names} ${expiryText(certificateMs(first), 0)}: ${renewalAdvice(first.concerns.authorityEndsAtMs, first.atMs)}`;
+    },
   );
   warn(
     ({ concerns }) => concerns.hasOpenHooks,
@@ -316,8 +320,9 @@ function recentUnplanned(elections: readonly ClusterElection[], nowMs: number): 
   ).length;
 }
 
-function certificateDays({ concerns, atMs }: Sample): number {
-  return ((concerns.certificateEndsAtMs ?? Infinity) - atMs) / DAY_MS;
+/** The time that its certificate has left. */
+function certificateMs({ concerns, atMs }: Sample): number {
+  return (concerns.certificateEndsAtMs ?? Infinity) - atMs;
 }
 
 function expiringTokensText(samples: readonly Sample[]): string {

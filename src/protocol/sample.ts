@@ -95,6 +95,8 @@ export interface AlertConditions {
   readonly hasOpenHooks: boolean;
   /** Certificate expiry, in milliseconds since 1970; null without TLS. */
   readonly certificateEndsAtMs: number | null;
+  /** When the last of the trusted authorities expires; absent without TLS. */
+  readonly authorityEndsAtMs?: number;
   /** Checksums of the results of all entries up to `index`, the newest last. */
   readonly checksums: readonly ResultChecksum[];
   /** The peers that have reported other checksums. */

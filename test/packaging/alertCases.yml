@@ -16,7 +16,7 @@ tests:
       - { series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="a"}', values: 0 0 1 2 3x6 }
       - {
           series: 'surfstore_tls_certificate_expiry_timestamp_seconds{job="surfstore", instance="a"}',
-          values: 1300000x10,
+          values: 5300000x10,
         }
       - { series: 'surfstore_server_hooks_open{job="surfstore", instance="a"}', values: 0x10 }
       - { series: 'surfstore_server_state_bytes{job="surfstore", instance="a"}', values: 80x10 }
@@ -86,7 +86,7 @@ tests:
         }
       - {
           series: 'surfstore_tls_certificate_expiry_timestamp_seconds{job="surfstore", instance="a"}',
-          values: 1200000x10,
+          values: 5100000x10,
         }
       - { series: 'surfstore_server_hooks_open{job="surfstore", instance="a"}', values: 1x10 }
       - { series: 'surfstore_http_connections_refused_total{job="surfstore", instance="a"}', values: 0+1x10 }

@@ -9,7 +9,6 @@ import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { isLoopbackOnly } from '../../process/listenAddresses.js';
 import { shellWord } from '../../util/shellWord.js';
 import { asCommandError, print, UsageError } from '../shared/command.js';
-import { CERTIFICATE_DAYS } from './certsCommand.js';
 import { generateToken } from './tokenCommand.js';
 
 export function setupCommand(program: Command): void {
@@ -71,10 +70,7 @@ async function writeFiles(directory: string, addresses: readonly Address[]): Pro
   mkdirSync(folder);
   try {
     const { CertificateFolder } = await import('../../certs/certificateFolder.js');
-    await new CertificateFolder(paths.tls, caKey).create(
-      addresses.map(({ host }) => host),
-      CERTIFICATE_DAYS,
-    );
+    await new CertificateFolder(paths.tls, caKey).create(addresses.map(({ host }) => host));
     const admin = generateToken();
     const monitor = generateToken();
     write(paths.tokens, [

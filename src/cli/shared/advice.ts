@@ -3,11 +3,13 @@
 // the messages of servers and shared modules. test/e2e/pastedAdvice.test.ts runs them all.
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
+import { caKeyPathOf } from '../../certs/privatePaths.js';
 import { parseServerAddresses } from '../../client/cluster/addresses.js';
 import { type ClusterAccess, completeCommands, pathWord, printableWord } from '../../config/advice.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { clustersRead } from './clusterArgument.js';
+import { folderAround } from './clusterFolder.js';
 import { pathOf } from './commandPath.js';
 
 const PIPE = /^\/(?:dev\/(?:fd\/|stdin$)|proc\/self\/fd\/)/;
@@ -81,8 +83,15 @@ export function clusterAccess(config = given?.config ?? 'CLUSTER'): ClusterAcces
   // A pipe from `<(...)` cannot be read again.
   const piped = PIPE.test(config) ? clustersRead.get(config) : undefined;
   const isUrl = config.includes('://') || parseServerAddresses(config) !== undefined;
-  if (piped === undefined && (!isUrl || existsSync(config)))
-    return { word: pathWord(config), isFile: true, timeout };
+  if (piped === undefined && (!isUrl || existsSync(config))) {
+    const tls = folderAround(config)?.tls;
+    return {
+      word: pathWord(config),
+      isFile: true,
+      hasCaKey: tls !== undefined && existsSync(caKeyPathOf(tls)),
+      timeout,
+    };
+  }
   // The other parts of a URL are not needed, and may hold a secret.
   const addresses =
     piped === undefined

@@ -2,7 +2,13 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { type CredentialOptions, setDefaultCredentials } from '../../client/cluster/credentials.js';
-import { ADMIN_FILE, findServerFolder, pathsIn, SERVERS_FOLDER } from '../../config/serverFolder.js';
+import {
+  ADMIN_FILE,
+  findServerFolder,
+  pathsIn,
+  type ServerFolder,
+  SERVERS_FOLDER,
+} from '../../config/serverFolder.js';
 import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { watchedTokens } from '../../config/tokensFile.js';
 
@@ -11,6 +17,14 @@ export function isClusterFolder(path: string): boolean {
   return (
     path !== '' && [path, join(path, SERVERS_FOLDER)].some((each) => existsSync(pathsIn(each).clusterFile))
   );
+}
+
+/** The servers' folder that a cluster argument names, or whose cluster file it is, as in admin.env. */
+export function folderAround(config: string): ServerFolder | undefined {
+  if (isClusterFolder(config)) return findServerFolder(config);
+  const paths = pathsIn(dirname(config));
+  const isInside = resolve(config) === resolve(paths.clusterFile);
+  return isInside && [config, paths.tokens, paths.tls].every((path) => existsSync(path)) ? paths : undefined;
 }
 
 /** The cluster file in a folder; any other argument as it is. @throws ConfigError for a directory without one */

@@ -32,6 +32,7 @@ export function alertConditionsOf(
       tokens?.current.hasSecrets === true && (tls === undefined || options.allowPlain) && isOnNetwork(setup),
     guessableTokenLines: tokens?.current.guessableLines ?? [],
     certificateEndsAtMs: tls?.current.endsAt ?? null,
+    ...(tls !== undefined && { authorityEndsAtMs: tls.current.authorityEndsAt }),
     checksums: state.results.sums,
     differingPeers: checksums.differing,
     recentLeadersLost: elections.recent().filter(({ isHandedOver }) => !isHandedOver).length,
