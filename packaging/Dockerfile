@@ -21,7 +21,7 @@ COPY --from=build /opt/surfstore/node_modules /opt/surfstore/node_modules
 COPY --from=build /opt/surfstore/dist /opt/surfstore/dist
 COPY LICENSE /opt/surfstore/
 RUN ln -s /opt/surfstore/dist/src/cli/main.js /usr/local/bin/surfstore \
-  && install -d -o node -g node -m 0700 /etc/surfstore /var/lib/surfstore /var/backups/surfstore
+  && install -d -o node -g node -m 0700 /etc/surfstore /etc/surfstore-servers /var/lib/surfstore /var/backups/surfstore
 USER node
 VOLUME /var/lib/surfstore
 ENTRYPOINT ["surfstore"]

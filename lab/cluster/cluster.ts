@@ -368,7 +368,8 @@ export function temporaryFolder(): string {
 /** A file in a folder that is removed after the tests. */
 export function temporaryFile(name: string, text: string): string {
   const file = join(temporaryFolder(), name);
-  writeFileSync(file, text);
+  // A server refuses tokens that all users can read.
+  writeFileSync(file, text, { mode: name.includes('tokens') ? 0o600 : 0o666 });
   return file;
 }
 

@@ -125,7 +125,7 @@ export const serverFlags = {
   allowPlain: {
     kind: 'switch',
     default: false,
-    text: 'with --tls, while a cluster moves to TLS: also serve plain connections, and call peers that have no TLS, without a token',
+    text: 'with --tls, while a cluster moves to TLS: also serve plain connections, and call peers that have no TLS, without a token; without --tls: let tokens cross the network in plain text',
   },
   etcd: {
     kind: 'switch',

@@ -64,11 +64,8 @@ export function validateOptions(options: ServerOptions): ServerOptions {
     throw new ConfigError(
       `${spellingOf('grpcPort')} needs ${spellingOf('etcd')}: only the etcd API uses gRPC`,
     );
-  for (const name of ['tlsOnly', 'allowPlain'] as const)
-    if (options[name] && options.tls === undefined)
-      throw new ConfigError(
-        `${spellingOf(name)} needs ${spellingOf('tls')} DIR; surfstore certs makes its files`,
-      );
+  if (options.tlsOnly && options.tls === undefined)
+    throw new ConfigError('--tls-only needs --tls DIR; surfstore certs makes its files');
   if (options.tlsOnly && options.allowPlain)
     throw new ConfigError('give --tls-only or --allow-plain, not both');
   if (options.inMemory && options.dataDir !== undefined)

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { ClusterMember, ClusterMembers, ServerStatus } from '../../src/client/index.js';
+import { withLines } from '../../src/cli/operate/memberFolder.js';
 import { clusterFileOf, membersTable } from '../../src/cli/operate/memberOutput.js';
 import { waitForVoters } from '../../src/cli/operate/memberWaits.js';
 import { parseClusterFile } from '../../src/config/clusterFile.js';
@@ -24,6 +25,18 @@ describe('member commands', () => {
       [3, '::1'],
     ]);
     expect(() => clusterFileOf(viewWith({ address: '' }))).to.throw('knows no address of server 3');
+  });
+
+  it('edit a cluster file without renumbering its servers, or losing its comments', () => {
+    const edited = (text: string, id: number, address?: string): string =>
+      withLines(text, 'file', new Map([[id, address]]));
+    const start = '# ours\nM: 2\nmetadata0: a:1 # rack 1\nmetadata1: b:1\nmetadata2: ignored:1\n';
+    const grown = edited(start, 3, 'd:1');
+    expect(grown).to.equal(
+      '# ours\nM: 4\nmetadata0: a:1 # rack 1\nmetadata1: b:1\nmetadata2: unused.invalid:3 # not a member\nmetadata3: d:1\nmetadata2: ignored:1\n',
+    );
+    expect(edited(grown, 3)).to.equal(start);
+    expect(edited(start, 0)).to.include('M: 2\nmetadata0: unused.invalid:1 # not a member\nmetadata1: b:1\n');
   });
 
   it("list the leader's problems, and say when the answer is not the leader's", () => {

@@ -61,6 +61,13 @@ const LINKED = [
   'run-client.sh',
 ];
 
+/** All machines of the documents are this one, and share one `/etc/surfstore`. */
+const STAND_INS = {
+  chown: '',
+  ssh: 'shift; exec sh -c "$*"',
+  scp: 'mkdir -p "${3#*:}" && cp -Rp "$2/." "${3#*:}"',
+};
+
 /** An output that a document shows, and the file that holds the real one. */
 interface Expectation {
   readonly block: Block;
@@ -109,10 +116,12 @@ export class Workplace {
     }));
   }
 
-  /** The documented ports, replaced by those of this place. */
+  /** The documented ports, replaced by those of this place. The machine `hostN` becomes the Nth port. */
   toReal(text: string): string {
     const placed = this.isMachine ? text.replace(/\/(?:etc|mnt|var)\//g, `${this.folder}$&`) : text;
-    return placed.replace(/\b900[1-8]\b/g, (port) => String(this.firstPort + Number(port) - DOCUMENTED_PORT));
+    return placed
+      .replace(/\bhost(\d):9001\b/g, (_address, id: string) => `localhost:${DOCUMENTED_PORT + Number(id)}`)
+      .replace(/\b900[1-8]\b/g, (port) => String(this.firstPort + Number(port) - DOCUMENTED_PORT));
   }
 
   toDocumented(text: string): string {
@@ -133,7 +142,8 @@ export class Workplace {
   pretendToBeMachine(): void {
     const bin = join(this.folder, 'bin');
     symlinkSync(join(root, 'test/docs/systemctl.sh'), join(bin, 'systemctl'));
-    writeFileSync(join(bin, 'chown'), '#!/bin/sh\n', { mode: 0o755 });
+    for (const [name, script] of Object.entries(STAND_INS))
+      writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     this.isMachine = true;
   }
 

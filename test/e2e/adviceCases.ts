@@ -42,6 +42,7 @@ const withoutBlock = (name: string): string => `surfstore update "$NAMED" ${name
 /** A copy of the cluster file with a second server, which never starts. */
 const largerFile = `sed 's/^M: 1/M: 2/' "$NAMED" >larger; echo "metadata1: localhost:$FREE_PORT" >>larger`;
 const freeCluster = `printf 'M: 1\\nmetadata0: localhost:%s\\n' $FREE_PORT >free`;
+const securedFolder = `"\${main[@]}" setup 'my cluster' localhost:$FREE_PORT`;
 const inBackground = (command: string): string =>
   `(surfstore() { exec "\${main[@]}" "$@"; }; ${command}) >/dev/null 2>&1 & trap 'kill $!; wait' EXIT`;
 /** Runs a command that starts the servers of `freeCluster`, until they are healthy. */
@@ -385,6 +386,80 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     advice: AFTER_RUN,
     check: "ls 'c/new name-data/server0'",
     output: /^kept\n$/,
+  },
+  {
+    title: 'a server whose tokens and key all users can read',
+    source: ['chmod o-rw ${words}', 'all users of this machine have access to ${'],
+    before: `${securedFolder}; chmod 644 'my cluster'/servers/{tokens,tls/tls.key}`,
+    typed: "surfstore server 'my cluster' 0",
+    status: 2,
+    advice: AFTER_RUN,
+    check: `${inBackground("surfstore server 'my cluster' 0")}; surfstore health 'my cluster' --wait 60s`,
+    output: /^healthy/,
+  },
+  {
+    title: 'health with a certificate near its end',
+    source: 'and copy the files to every server: surfstore certs',
+    before: `${securedFolder}; "\${main[@]}" certs 'my cluster' --renew --days 59`,
+    typed: `${inBackground("surfstore server 'my cluster' 0")}; surfstore health 'my cluster' --wait 60s`,
+    status: 0,
+    advice: /within 58 days: .*: surfstore (certs .*)/,
+    paste: (advice) => `"\${main[@]}" ${advice}`,
+    check: '',
+    output: /tls.crt is valid until/,
+  },
+  {
+    title: 'the renewal of a certificate whose authority is near its end',
+    source: [
+      'its authority ends too',
+      'and no renewal outlasts it',
+      '...Object.fromEntries(others',
+      'Only then run: ',
+    ],
+    before: `${securedFolder}; cd 'my cluster'; openssl ecparam -name prime256v1 -genkey -noout >key
+             openssl req -x509 -key key -subj /CN=old -days 9 >servers/tls/ca.crt; cat servers/tls/ca.crt key >ca.key`,
+    typed: `"\${main[@]}" certs 'my cluster' --renew --host extra`,
+    status: 0,
+    advice: /the authority expires within 9 days.* run: surfstore (.*)/,
+    paste: (advice) =>
+      `"\${main[@]}" ${advice} | sed -n 's/.*run: surfstore/"\${main[@]}"/p' >next; . ./next`,
+    check: "openssl x509 -in 'my cluster/servers/tls/tls.crt' -noout -checkend 160000000",
+    output: /will not expire/,
+  },
+  {
+    title: 'the removal of an authority whose client is in use',
+    before: `${securedFolder}; certs() { "\${main[@]}" certs 'my cluster' "$@"; }; certs --client kube; certs --client gone
+             echo cert:write kube >>'my cluster/servers/tokens'; certs --new-ca; certs --renew`,
+    typed: `"\${main[@]}" certs 'my cluster' --drop-old-ca`,
+    status: 1,
+    advice: /newest authority: kube\. .* writes: surfstore (.*)/,
+    paste: (advice) => `"\${main[@]}" ${advice}`,
+    check: `"\${main[@]}" certs 'my cluster' --drop-old-ca; openssl verify -CAfile 'my cluster'/{servers/tls/ca.crt,tls-kube.crt}`,
+    output: /tls-kube.crt: OK/,
+  },
+  {
+    title: 'member add with a folder',
+    source: 'surfstore server ${path} ${id} --join',
+    before: securedFolder,
+    typed: `${inBackground("surfstore server 'my cluster' 0")}; surfstore health 'my cluster' --wait 60s
+            "\${main[@]}" member add 'my cluster' localhost:$OTHER_FREE_PORT --wait 1ms`,
+    status: 1,
+    advice: /Start server 1:\n +(.*)/,
+    paste: (advice) =>
+      `${inBackground("surfstore server 'my cluster' 0")}; first=$!; ${inBackground(advice)}; trap 'kill $first $!; wait' EXIT`,
+    check: "surfstore health 'my cluster' --wait 60s",
+    output: /2 of 2 answer/,
+  },
+  {
+    title: 'a folder that may be a prefix',
+    before: `"\${main[@]}" setup prod localhost:$FREE_PORT`,
+    typed: 'surfstore kv list prod',
+    status: 2,
+    advice: /for the folder, write (.*)/,
+    paste: (folder) => `${inBackground('surfstore server prod 0')}; surfstore health prod --wait 60s
+      surfstore kv set prod mine 1; surfstore kv list ${folder}`,
+    check: '',
+    output: /^mine$/m,
   },
   {
     title: 'a key with a passphrase',

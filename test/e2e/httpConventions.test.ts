@@ -18,7 +18,7 @@ for (const method of ['GET', 'HEAD'])
 
     before(async () => {
       const tokens = join(temporaryFolder(), 'tokens');
-      writeFileSync(tokens, `peer ${'p'.repeat(32)}\nwrite *\n`);
+      writeFileSync(tokens, `peer ${'p'.repeat(32)}\nwrite *\n`, { mode: 0o600 });
       const flags = ['--tokens', tokens, '--allow-origins', PAGE];
       ({ cluster } = await Cluster.startWithLeader(1, { durable: true, flags, inProcess: true }));
       await cluster.call(0, 'putblock', [Buffer.from('block')]);

@@ -278,7 +278,7 @@ describe('the health status', () => {
         { 0: concerned(0, { isFetchingBlocks: true, blocksMissing: 5 }) },
       ],
       [
-        'the certificate of server 0 has expired: renew it before any server is restarted',
+        'the certificate of server 0 has expired, so restart no server: renew it, and copy the files to every server: surfstore certs --renew',
         'two',
         { 0: concerned(0, { certificateEndsAtMs: NOW_MS }) },
       ],
@@ -368,18 +368,28 @@ describe('the health status', () => {
       ]);
     });
 
+    it('advises a new authority if a renewal would not help', () => {
+      const endsAtMs = NOW_MS + 59 * DAY_MS;
+      const told = verdict(
+        fiveServers({ 0: concerned(0, { certificateEndsAtMs: endsAtMs, authorityEndsAtMs: endsAtMs }) }),
+      );
+      expect(told.warnings.join()).to.match(
+        /within 59 days: its authority ends too.*surfstore certs --new-ca$/,
+      );
+    });
+
     it('stays healthy with warnings, which a restart may be needed to clear', () => {
       const told = verdict(
         fiveServers({
-          0: concerned(0, { certificateEndsAtMs: NOW_MS + 14 * DAY_MS, hasOpenHooks: true }),
+          0: concerned(0, { certificateEndsAtMs: NOW_MS + 60 * DAY_MS, hasOpenHooks: true }),
           1: concerned(1, { certificateEndsAtMs: NOW_MS + 2.5 * DAY_MS, blocksMissing: 2 }),
-          3: concerned(3, { certificateEndsAtMs: NOW_MS + 14 * DAY_MS + 1 }),
+          3: concerned(3, { certificateEndsAtMs: NOW_MS + 60 * DAY_MS + 1 }),
           4: viewOf(4, { version: '0.9.0' }),
         }),
       );
       expect(told).to.deep.include({ level: 'healthy', notes: [] });
       expect(told.warnings).to.deep.equal([
-        'a certificate of servers 0 and 1 expires within 3 days: renew it',
+        'a certificate of servers 0 and 1 expires within 3 days: renew it, and copy the files to every server: surfstore certs --renew',
         'anybody on the network can crash server 0: use --no-chaos-hooks or --tokens',
         'blocks that files need are missing on server 1: run surfstore blocks verify',
         'the servers run different versions: 1.0.0, 0.9.0',

@@ -1,6 +1,14 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+} from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -152,14 +160,19 @@ describe('under systemd and in a container', function () {
           ports: [`127.0.0.1:${published}:${published}`],
           depends_on: { setup: { condition: 'service_completed_successfully' } },
         });
-        expect(services[`server${id}`]?.volumes).to.include('backups:/var/backups/surfstore');
+        expect(services[`server${id}`]?.volumes).to.deep.equal([
+          'servers:/etc/surfstore:ro',
+          `data${id}:/var/lib/surfstore`,
+          'backups:/var/backups/surfstore',
+        ]);
       }
     });
 
     it('has commands that give a healthy cluster, which refuses a client without a token', async () => {
       const { machine, env } = newMachine();
       const folder = join(machine, 'etc/surfstore');
-      mkdirSync(folder);
+      const copy = `${folder}-servers`;
+      for (const volume of [folder, copy]) mkdirSync(volume);
       const ports = await freePorts(outside.length);
       const { setup, ...servers } = servicesIn(
         text
@@ -173,10 +186,13 @@ describe('under systemd and in a container', function () {
         return readFileSync(join(folder, 'servers/tokens'), 'utf8');
       };
       expect(await runSetup(), 'the tokens after a second run').to.equal(await runSetup());
+      expect(readdirSync(copy)).to.include('tokens').and.not.include('ca.key').and.not.include('admin.env');
       for (const [name, { command }] of Object.entries(servers))
-        run(`exec surfstore ${String(command).replace('/var/lib/surfstore', join(machine, name))}`);
+        run(
+          `exec surfstore ${String(command).replace(folder, copy).replace('/var/lib/surfstore', join(machine, name))}`,
+        );
       for (const { healthcheck } of Object.values(servers)) {
-        const check = run(`${healthcheck?.test} --wait 60s`);
+        const check = run(`${healthcheck?.test.replace(folder, copy)} --wait 60s`);
         expect(await check.closed, check.stdout + check.stderr).to.equal(0);
       }
       const withoutToken = run(

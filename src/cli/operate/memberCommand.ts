@@ -1,6 +1,6 @@
-import { existsSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { InvalidArgumentError, Option, type Command } from 'commander';
+import { Option, type Command } from 'commander';
 import {
   ClientError,
   isUnsupported,
@@ -12,17 +12,30 @@ import { kindOf } from '../../client/cluster/errors.js';
 import { MemberSurvey } from '../../client/cluster/memberSurvey.js';
 import { memberIn } from '../../client/calls/memberChanges.js';
 import { parseAddress } from '../../config/address.js';
-import { areSameServers, clusterSizeMax, serverOf } from '../../config/clusterFile.js';
-import { isPlaceholder } from '../../config/placeholder.js';
+import { areSameServers } from '../../config/clusterFile.js';
 import type { AccessLevel } from '../../config/tokensFile.js';
 import { serverNames } from '../../health/clusterSummary.js';
 import { evenVotersWarning } from '../../health/notes.js';
-import { addressOf } from '../../wire/net/connections.js';
-import { currentMembers, findCluster, readCluster, type FoundMembers } from '../shared/clusterArgument.js';
+import { currentMembers, findCluster, type FoundMembers } from '../shared/clusterArgument.js';
 import { useFolderCredentials } from '../shared/clusterFolder.js';
 import { addOutputFlags, clientCommand, CommandError, print, warn, UsageError } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
 import { askListed, splitAmong } from '../shared/listedClusters.js';
+import { CA_KEY_HELP } from './certsCommand.js';
+import type { LineChanges, MemberFolder } from './memberFolder.js';
+import {
+  changesFor,
+  folderFor,
+  knownLines,
+  type Line,
+  lineAt,
+  lineOf,
+  numbered,
+  parseId,
+  parseMemberAddress,
+  parseTarget,
+  type Target,
+} from './memberTargets.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
 import { ProgressLines, STEP_MS, waitForBlocks, waitForVoters } from './memberWaits.js';
 import { reportMissingBlocks } from './missingBlocks.js';
@@ -38,13 +51,13 @@ interface ChangeFlags {
   readonly timeout: number;
   readonly wait: number;
   readonly acceptLoss?: boolean;
+  readonly caKey?: string;
 }
 
-/** A server number, and the address in its line of the cluster file. */
-interface Line {
-  readonly id: number;
-  readonly address: string;
-}
+type StartFlags = Omit<ChangeFlags, 'wait'> & { readonly wait: number | false };
+
+const NO_WAIT_HELP =
+  'return once the change is made, so that a script can copy the folder and start the server';
 
 export function memberCommand(program: Command): void {
   const member = program
@@ -58,23 +71,38 @@ export function memberCommand(program: Command): void {
       ).conflicts('output'),
     )
     .action(list);
-  clientCommand(member, 'add', 'add servers at their addresses in the cluster file, and wait until they vote')
-    .argument('<ids...>', 'numbers of the new servers; start each with --join on an empty directory', addId)
+  changeCommand(member, 'add', 'add servers, update the folder of setup, and wait until they vote')
+    .argument(
+      '<servers...>',
+      'HOST:PORT of each new server, or the number of its line in the cluster file',
+      addTarget,
+    )
     .addOption(waitOption('until the servers vote'))
+    .option('--no-wait', NO_WAIT_HELP)
     .action(add);
-  clientCommand(member, 'remove', 'remove a server, and wait until the others have copied its blocks')
-    .argument('<id>', 'number of the server', parseId)
+  changeCommand(
+    member,
+    'remove',
+    'remove a server, wait until the others have copied its blocks, and update the folder of setup',
+  )
+    .argument('<id>', 'number of the server, or its HOST:PORT', parseTarget)
     .option('--accept-loss', 'remove the server even if it may hold the only copy of a block')
     .addOption(waitOption('for blocks to be copied, before and after the removal'))
     .action(remove);
-  clientCommand(
+  changeCommand(
     member,
     'move',
-    "change a server's address to the one listed in the cluster file, and wait until the server votes",
+    "change a server's address, update the folder of setup, and wait until the server votes",
   )
     .argument('<id>', 'number of the server; stop its old process first', parseId)
+    .argument('[address]', 'its new HOST:PORT (default: the one in the cluster file)', parseMemberAddress)
     .addOption(waitOption('until the server votes'))
+    .option('--no-wait', NO_WAIT_HELP)
     .action(move);
+}
+
+function changeCommand(member: Command, name: string, description: string): Command {
+  return clientCommand(member, name, description).option('--ca-key <file>', CA_KEY_HELP);
 }
 
 function waitOption(what: string): Option {
@@ -83,13 +111,8 @@ function waitOption(what: string): Option {
     .default(300_000, '5m');
 }
 
-function parseId(text: string): number {
-  if (/^\d{1,9}$/.test(text) && Number(text) < clusterSizeMax) return Number(text);
-  throw new InvalidArgumentError(`Write the number of a server, from 0 to ${clusterSizeMax - 1}.`);
-}
-
-function addId(text: string, ids: readonly number[] = []): number[] {
-  return [...new Set([...ids, parseId(text)])];
+function addTarget(text: string, targets: readonly Target[] = []): Target[] {
+  return [...targets, parseTarget(text)];
 }
 
 function list(config: string, { timeout, output, file }: ListFlags): Promise<void> {
@@ -106,11 +129,19 @@ function list(config: string, { timeout, output, file }: ListFlags): Promise<voi
   });
 }
 
-async function add(config: string, ids: readonly number[], { timeout, wait }: ChangeFlags): Promise<void> {
-  const lines = ids.map((id) => lineOf(config, id));
-  await withMembers(config, timeout, 'peer', async (client) => {
+async function add(
+  config: string,
+  targets: readonly Target[],
+  { timeout, wait, caKey }: StartFlags,
+): Promise<void> {
+  const folder = folderFor(config, targets, caKey);
+  const given = targets.map((target) => (typeof target === 'number' ? lineOf(config, target) : target));
+  await withMembers(pathOf(folder) ?? config, timeout, 'peer', async (client) => {
     const before = await client.members();
+    const lines = numbered(given, knownLines(before, folder));
+    const ids = lines.map(({ id }) => id);
     for (const line of lines) requireNew(line, before);
+    await folder?.check(changesFor(lines, before, folder));
     for (const { id, address } of lines) {
       // In memory, every server of the file is a member, and the leader must explain why nothing can be added.
       if (before.cluster !== '' && memberIn(before, id) !== undefined)
@@ -120,6 +151,14 @@ async function add(config: string, ids: readonly number[], { timeout, wait }: Ch
         print(`server ${id} is a learner at ${address}`);
       }
     }
+    if (folder !== undefined) {
+      const waiting = lines.filter(({ id }) => (memberIn(before, id)?.state ?? 'learner') === 'learner');
+      await update(folder, changesFor(lines, before, folder), waiting);
+      print(
+        `The other machines need no new files, except that servers without --join need ${folder.paths.clusterFile}.`,
+      );
+    }
+    if (wait === false) return;
     const view = await waitForVoters(client, ids, wait, (late) =>
       [
         'The leader promotes a learner as soon as it has caught up. Start it with --join on an empty directory,',
@@ -130,14 +169,28 @@ async function add(config: string, ids: readonly number[], { timeout, wait }: Ch
   });
 }
 
-async function move(config: string, id: number, { timeout, wait }: ChangeFlags): Promise<void> {
-  const { address } = lineOf(config, id);
-  await withMembers(config, timeout, 'peer', async (client) => {
+async function move(
+  config: string,
+  id: number,
+  given: string | undefined,
+  { timeout, wait, caKey }: StartFlags,
+): Promise<void> {
+  const folder = folderFor(config, [given ?? id], caKey);
+  const line = given === undefined ? lineOf(config, id) : { id, address: given };
+  const { address } = line;
+  await withMembers(pathOf(folder) ?? config, timeout, 'peer', async (client) => {
+    const changes =
+      folder === undefined ? new Map<number, string>() : changesFor([line], await client.members(), folder);
+    await folder?.check(changes);
     await change(`server ${id} was not moved`, timeout, () => client.moveMember(id, address));
     print(`server ${id} has the address ${address}`);
+    if (folder !== undefined) await update(folder, changes, [line]);
+    if (wait === false) return;
     const advice = (): string =>
       'Start the server there, on its old directory or with --join on an empty one; if the address is wrong, ' +
-      'correct the cluster file and run this command again';
+      (given === undefined
+        ? 'correct the cluster file and run this command again'
+        : 'run this command again with the right one');
     reportVoters(await waitForVoters(client, [id], wait, advice));
     if ((await askListed([{ id, ...parseAddress(address) }])).length === 0)
       warn(
@@ -146,10 +199,14 @@ async function move(config: string, id: number, { timeout, wait }: ChangeFlags):
   });
 }
 
-function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
-  const { timeout, wait, acceptLoss = false } = flags;
+function remove(config: string, target: Target, flags: ChangeFlags): Promise<void> {
+  const { timeout, wait, acceptLoss = false, caKey } = flags;
+  const folder = folderFor(config, [target], caKey);
   return withMembers(config, timeout, 'operate', async (client) => {
     const before = await client.members();
+    const id = typeof target === 'number' ? target : lineAt(knownLines(before, folder), target)?.id;
+    if (id === undefined)
+      throw new CommandError(`no member has the address ${target}; member list shows them`);
     const member = memberIn(before, id);
     const removal = (): Promise<void> => client.removeMember(id, { acceptLoss });
     await change(`server ${id} was not removed`, timeout, removal, wait);
@@ -160,10 +217,14 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
     const { fetching, silent } = await waitForBlocks(client, view, wait);
     if (silent.length > 0) warn(`the blocks of ${serverNames(silent)} were not checked: no answer`);
     if (fetching.length + silent.length === 0) await reportMissingBlocks(config, view);
+    // Until then the folder keeps the line, by which a repeated command finds the number of an address.
+    if (folder !== undefined && fetching.length === 0) await update(folder, new Map([[id, undefined]]), []);
     // A run that is repeated in order to wait longer finds no member, and must end with the same advice.
     print(
       withCluster(
-        member === undefined ? `If server ${id} was a member, discard ${VERIFY_ADVICE}` : afterRemoval(id),
+        member === undefined
+          ? `If server ${id} was a member, discard ${VERIFY_ADVICE}`
+          : afterRemoval(id, folder),
       ),
     );
     if (fetching.length > 0)
@@ -173,15 +234,28 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
   });
 }
 
+/** Writes the changes into the folder, and says how to start these servers from it. */
+async function update(folder: MemberFolder, changes: LineChanges, starting: readonly Line[]): Promise<void> {
+  for (const path of await folder.apply(changes)) print(`updated ${path}`);
+  for (const { id, address } of starting) print(folder.startSteps({ id, ...parseAddress(address) }));
+}
+
+/** As a cluster argument, the folder also supplies the peer token. */
+function pathOf(folder: MemberFolder | undefined): string | undefined {
+  return folder && dirname(folder.paths.clusterFile);
+}
+
 /** The removal has only counted the remaining copies of blocks, and has not read them. */
 const VERIFY_ADVICE =
   'its data directory only after this command has passed: surfstore blocks verify --repair';
 
-function afterRemoval(id: number): string {
+function afterRemoval(id: number, folder: MemberFolder | undefined): string {
   return [
     'Next:',
     `1. Stop server ${id}, but keep its data directory, which may hold the only intact copy of a block.`,
-    '2. Update the cluster files: surfstore member list --file prints the new one.',
+    folder === undefined
+      ? '2. Update the cluster files: surfstore member list --file prints the new one.'
+      : `2. Copy ${folder.paths.clusterFile} to the servers that run without --join.`,
     '3. With --tokens or --tls, its machine still holds the peer token and the key: replace both, or erase the machine after step 4.',
     `4. Discard ${VERIFY_ADVICE}`,
   ].join('\n');
@@ -192,20 +266,6 @@ function reportVoters({ members }: ClusterMembers): void {
   print(`${voters.length === 1 ? 'the only voter is' : 'the voters are'} ${serverNames(voters)}`);
   const warning = evenVotersWarning(voters.length);
   if (warning !== undefined) warn(`warning: ${warning}`);
-}
-
-/** @throws CommandError, ConfigError */
-function lineOf(config: string, id: number): Line {
-  if (!existsSync(config))
-    throw new UsageError(
-      `${config} is not a cluster file: this command takes the address of server ${id} from its line in that file`,
-    );
-  const cluster = readCluster(config);
-  const server = id < cluster.servers.length ? serverOf(cluster, String(id)) : undefined;
-  if (server !== undefined && !isPlaceholder(server)) return { id, address: addressOf(server) };
-  throw new UsageError(
-    `${config} has no address for server ${id}: write "metadata${id}: HOST:PORT" as metadata line ${id + 1}, with M at least ${id + 1}`,
-  );
 }
 
 /** Checked for all servers before the first is added. @throws CommandError */

@@ -1,7 +1,7 @@
 // From a server's arguments to a listening server. Signals and the exit code belong to serverCommand.ts.
 import { join } from 'node:path';
 import type { Logger } from 'pino';
-import { readClusterFile, serverOf } from '../../config/clusterFile.js';
+import { ConfigError, readClusterFile, serverOf } from '../../config/clusterFile.js';
 import { spellingOf } from '../../config/flags.js';
 import {
   type ServerOptions,
@@ -16,6 +16,7 @@ import { watchedTokens } from '../../config/tokensFile.js';
 import { createLogger, type LogSink } from '../../process/logger.js';
 import { blockedPortWarning } from '../../server/dashboard/blockedPorts.js';
 import { NodeLog } from '../../server/health/nodeLog.js';
+import { whySecretsLeak } from '../../server/health/secretChecks.js';
 import { requireProtection } from '../../server/listener/protection.js';
 import { programVersion } from '../../config/version.js';
 import { type RunningServer, startServer } from '../../server/start.js';
@@ -52,6 +53,8 @@ export async function launchServer(
   requireProtection(server, options);
   const tls = options.tls === undefined ? undefined : watchTlsFiles(options.tls, server.host);
   const tokens = options.tokens === undefined ? undefined : watchedTokens(options.tokens);
+  const leak = whySecretsLeak({ server, options, tokens });
+  if (leak !== undefined) throw new ConfigError(leak);
   const complete = (text: unknown): unknown => (typeof text === 'string' ? withCluster(text) : text);
   const logger = await createLogger(options, server.id, sink);
   const log = logger.child({}, { serializers: { msg: complete, reason: complete } });

@@ -18,6 +18,7 @@ import { RetriedCheck } from '../../process/retriedCheck.js';
 import type { ServerSetup } from '../setup.js';
 import { acknowledgedPathOf } from '../storage/directory.js';
 import { WriteAheadLog } from '../storage/writeAheadLog.js';
+import { whySecretsLeak } from './secretChecks.js';
 import type { Storage } from '../../driver/storage.js';
 
 /** How often the server checks that its data directory is still in place. */
@@ -28,6 +29,7 @@ export class RestartCheck {
   private readonly clusterFile: WatchedFiles<ClusterConfig> | undefined;
   private readonly directory: RetriedCheck | undefined;
   private readonly stopWatching: (() => void) | undefined;
+  private leak: string | undefined;
   private timer: NodeJS.Timeout | undefined;
   private running: Promise<FailedCall[]> | undefined;
 
@@ -63,6 +65,7 @@ export class RestartCheck {
       ...findings.flatMap(([what, check]) =>
         check?.problem === undefined ? [] : `${what}: ${check.problem}`,
       ),
+      ...(this.leak === undefined ? [] : [`it would refuse to start: ${this.leak}`]),
       ...this.unlistedMembers(),
     ];
   }
@@ -105,6 +108,7 @@ export class RestartCheck {
     const { tokens, tls } = this.setup;
     const { members } = this;
     await Promise.all([this.clusterFile?.refresh(), tokens?.refresh(), tls?.refresh()]);
+    this.leak = whySecretsLeak(this.setup);
     const isKnown = (line: ServerAddress): boolean =>
       members.addressesOf(line.id).some((known) => areSameServers([addressOf(known)], [addressOf(line)]));
     const moved = withoutPlaceholders(this.clusterOnDisk.servers).filter(

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, chownSync, copyFileSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { CertificateFolder } from '../../../../src/certs/certificateFolder.js';
 import { endOf, isVouchedFor } from '../../../../src/config/tlsFiles.js';
 import { certificatesIn } from '../../../../src/wire/net/pem.js';
@@ -113,6 +113,61 @@ describe('making certificates', () => {
     expect(endOf(old.certificate)).to.equal(endOf(certificatesIn(old.text('ca'))[0]));
     const later = new CertificateFolder(old.path, old.caKey, Date.now() + 11 * DAY_MS);
     expect((await errorOf(() => later.renew([], 1))).message).to.match(/the authority expired .* --new-ca/);
+  });
+
+  it('makes certificates of servers and clients that last as long as their authority', async () => {
+    const folder = TestFolder.empty();
+    for (const issued of [await folder.create([]), await folder.issueClient('kube', `${folder.path}-kube`)])
+      expect(issued.endsAt).to.deep.equal(issued.authorityEndsAt);
+    expect(endOf(folder.certificate)).to.be.above(Date.now() + 3_640 * DAY_MS);
+  });
+
+  it('gives a certificate exactly the length that was asked for, also after a renewal', async () => {
+    const folder = TestFolder.empty();
+    const days = (): number =>
+      (endOf(folder.certificate) + 1_000 - Date.parse(folder.certificate.validFrom)) / DAY_MS;
+    await folder.create([], 825);
+    expect(days()).to.equal(825);
+    await folder.renew([]);
+    expect(days()).to.equal(825);
+    await folder.renew([], 1);
+    expect(endOf(folder.certificate)).to.be.above(Date.now() + DAY_MS / 2);
+  });
+
+  it('keeps the owner and the mode of the files when root renews them', async function () {
+    if (process.getuid?.() !== 0) this.skip();
+    const folder = await TestFolder.filled();
+    const { certificate, key, ca } = folder.paths;
+    for (const path of [certificate, ca]) {
+      chownSync(path, 1234, 5678);
+      chmodSync(path, 0o644);
+    }
+    rmSync(key);
+    const umask = process.umask(0o027);
+    await folder
+      .addAuthority()
+      .then(() => folder.renew([]))
+      .finally(() => process.umask(umask));
+    const found = [certificate, ca, key].map((path) => statSync(path));
+    expect(found.map(({ uid, gid, mode }) => `${uid}:${gid} ${(mode & 0o777).toString(8)}`)).to.deep.equal([
+      '1234:5678 644',
+      '1234:5678 644',
+      '1234:5678 600',
+    ]);
+  });
+
+  it('drops a host on request', async () => {
+    const folder = await TestFolder.filled(['old.example', 'kept.example']);
+    const { hosts } = await folder.renew([], undefined, ['OLD.example']);
+    expect(hosts).to.include('kept.example').and.not.include('old.example');
+  });
+
+  it('adds the host of a member with the authority that the servers trust already', async () => {
+    const folder = await TestFolder.filled();
+    await folder.addAuthority();
+    await folder.prepareHosts(['new.example'], [])?.();
+    expect(folder.certificate.checkHost('new.example')).to.equal('new.example');
+    expect(vouching(folder)).to.deep.equal([true, false]);
   });
 
   it('rolls to a new authority in three steps, and only in their order', async () => {
