@@ -7,7 +7,7 @@ export const CURVE = 'P-256';
 const ALGORITHM = { name: 'ECDSA', namedCurve: CURVE, hash: 'SHA-256' };
 
 /** The validity period of a certificate. */
-export interface Validity {
+interface Validity {
   readonly notBefore: Date;
   readonly notAfter: Date;
 }

@@ -13,7 +13,8 @@ describe('the folder of setup, in place of a cluster file', () => {
 
   /** The exit code and all output of a command. */
   async function run(line: string, env: Record<string, string> = {}): Promise<string> {
-    const program = callSurfstore(line.split(' '), { cwd, env });
+    // The library for certificates defines global variables.
+    const program = (line.startsWith('member') ? surfstore : callSurfstore)(line.split(' '), { cwd, env });
     return `${await program.closed} ${program.stdout}${program.stderr}`;
   }
 
