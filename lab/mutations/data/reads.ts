@@ -183,7 +183,7 @@ export const reads: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/api/xmlrpc/peerMethods.ts',
-        find: 'log.readAsLeader(caller, from, confirmationOf(caller)).then(() => node.lastApplied)',
+        find: 'log.readAsLeader({ caller }, from, confirmationOf(caller)).then(() => node.lastApplied)',
         replace: 'Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)',
       },
     ],

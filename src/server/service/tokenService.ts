@@ -9,6 +9,7 @@ import {
 } from '../../protocol/tokens.js';
 import type { NodeId } from '../../raft/types.js';
 import type { Replica } from '../replica/replica.js';
+import { definitionOf } from '../stateMachine/commandTable.js';
 import { isDigest, isTokenRecord, TOKENS_MAX } from '../stateMachine/tokenTable.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
@@ -103,7 +104,8 @@ export class TokenService {
         lastUses.set(credential, Math.max(atMs, lastUses.get(credential) ?? 0));
     }
     return {
-      replicated: state.level.has('tokens'),
+      replicated:
+        state.level.current >= (definitionOf({ type: 'revokeTokens', digests: [] }).needsLevel ?? 0),
       tokens: Array.from(listed, ([credential, token]) => {
         const atMs = lastUses.get(credential);
         return atMs === undefined ? token : { ...token, last_used_at: atMs };
