@@ -180,9 +180,9 @@ export const sessions: readonly Mutation[] = [
     edits: [
       {
         file: 'src/driver/leaderRouter.ts',
-        find: 'this.calls.propose(target, command, waitMsMax, urgency),',
+        find: 'this.calls.propose(target, command, waitMsMax, urgency, tokens),',
         replace:
-          'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, ""), waitMsMax, urgency),',
+          'this.calls.propose(target, command.replace(/,"request":[{][^}]*[}]/, ""), waitMsMax, urgency, tokens),',
       },
     ],
   },
