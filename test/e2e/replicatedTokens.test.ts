@@ -144,24 +144,6 @@ describe('the tokens of a cluster', () => {
     expect(await settled(id, PEER, 'GET /values/late')).to.match(/^404 /);
   });
 
-  it('are checked by the leader for each forwarded write of a batch', async () => {
-    const revoked = await add('one');
-    const valid = await add('other');
-    await revoke(revoked);
-    const leader = await cluster.leader(LONG_TIMEOUT_MS);
-    const put = [JSON.stringify({ type: 'kvPut', key: 'batch', value: 1 }), cluster.others(leader)[0] ?? 0];
-    const header = (...tokens: string[]): object => ({
-      'surfstore-tokens': tokens.map((token) => token && digestOfToken(token)).join(),
-    });
-    expect(
-      await call(leader, 'proposeAll', [[put, put, put]], PEER, header(valid, revoked, '')),
-    ).to.deep.equal([['applied'], ['tokenRevoked'], ['applied']]);
-    expect(await call(leader, 'proposeAll', [[put, put]], PEER, header(revoked))).to.deep.equal([
-      ['tokenRevoked'],
-      ['tokenRevoked'],
-    ]);
-  });
-
   it('lose their watches before a later change is delivered, also where both arrive together', async () => {
     const token = await add('watcher');
     const key = btoa('secret');

@@ -277,7 +277,10 @@ export const access: readonly Mutation[] = [
     id: 'ac21',
     title: 'the leader checks no token of a batch but the first',
     source: 'ours',
-    killer: { file: 'test/e2e/replicatedTokens.test.ts', grep: 'for each forwarded write of a batch' },
+    killer: {
+      file: 'test/server/listener/access/revocation.test.ts',
+      grep: 'each forwarded write of a batch',
+    },
     edits: [
       { file: 'src/server/api/xmlrpc/xmlrpcApi.ts', find: 'items.length < 2', replace: 'items.length < 200' },
     ],
@@ -286,7 +289,7 @@ export const access: readonly Mutation[] = [
     id: 'ac22',
     title: 'the watches of a revoked token go on',
     source: 'ours',
-    killer: { file: 'test/e2e/replicatedTokens.test.ts', grep: 'lose their watches' },
+    killer: { file: 'test/server/listener/access/revocation.test.ts', grep: 'ends the long poll' },
     edits: [
       {
         file: 'src/server/listener/accessControl.ts',
@@ -299,7 +302,10 @@ export const access: readonly Mutation[] = [
     id: 'ac23',
     title: 'a server that is behind calls a new token wrong',
     source: 'ours',
-    killer: { file: 'test/e2e/replicatedTokens.test.ts', grep: 'are not called wrong' },
+    killer: {
+      file: 'test/server/listener/access/revocation.test.ts',
+      grep: 'does not call an unknown token wrong',
+    },
     edits: [
       {
         file: 'src/server/api/access.ts',
