@@ -1,52 +1,21 @@
-import { randomBytes } from 'node:crypto';
-import {
-  chmodSync,
-  chownSync,
-  readFileSync,
-  realpathSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { dirname } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
-import { withFolderLock } from '../../certs/folderLock.js';
-import { findServerFolder } from '../../config/serverFolder.js';
-import { parseTokens, type TokenLine, watchedTokens } from '../../config/tokensFile.js';
 import { endsInWord, separatorProblem } from '../../protocol/prefixes.js';
 import { parseGrant } from '../../util/grants.js';
-import { utf8Text } from '../../util/utf8.js';
 import { retyped } from '../shared/advice.js';
+import { addOutputFlags, clientCommand, UsageError } from '../shared/command.js';
 import { parseInterval } from '../shared/duration.js';
-import {
-  addOutputFlags,
-  asCommandError,
-  CommandError,
-  print,
-  terminalText,
-  UsageError,
-  warn,
-} from '../shared/command.js';
-import { table } from '../shared/table.js';
+import { addToken, importTokens, removeToken, showTokens, type TokenFlags } from './tokenActions.js';
+import { timeText } from './tokenTable.js';
 
-const FOLDER_HELP = 'the folder that setup has written';
-
-export function generateToken(): string {
-  return randomBytes(16).toString('hex');
-}
+const FILE_HELP = 'use only the file of tokens in the folder, without the cluster';
 
 export function tokenCommand(program: Command): void {
-  const token = program
-    .command('token')
-    .description("add, list and remove the tokens in the servers' folder");
-  token
-    .command('add')
-    .description('create a token, and print it')
-    .argument('<folder>', FOLDER_HELP)
+  const token = program.command('token').description('add, list and remove the tokens of a cluster');
+  clientCommand(token, 'add', 'create a token, and print it')
     .argument('<name>', 'the name under which the history and the log show its holder', parseName)
     .argument(
       '<permissions>',
-      'monitor, read, write or operate; or prefixes, as in write:keys=app/,read:files=docs/',
+      'monitor, read, backup, write or operate; or prefixes, as in write:keys=app/,read:files=docs/',
       parsePermissions,
     )
     .option(
@@ -55,41 +24,34 @@ export function tokenCommand(program: Command): void {
       parseExpiry,
     )
     .option('--allow-siblings', 'accept a prefix such as app, which also covers app-admin/')
+    .option('--file', FILE_HELP, false)
     .action(add);
-  addOutputFlags(
-    token
-      .command('list')
-      .description('list the tokens, without their secrets')
-      .argument('<folder>', FOLDER_HELP),
-  ).action(list);
-  token
-    .command('remove')
-    .description('remove the tokens of this name')
-    .argument('<folder>', FOLDER_HELP)
+  addOutputFlags(clientCommand(token, 'list', 'list who has access, and when each token was last used'))
+    .option('--file', FILE_HELP, false)
+    .action(showTokens);
+  clientCommand(token, 'remove', 'revoke the tokens of this name for ever')
     .argument('<name>', 'the name of the token')
-    .action(remove);
+    .option('--id <id>', 'only the token with this id, which token list shows')
+    .option('--file', FILE_HELP, false)
+    .action(removeToken);
+  clientCommand(token, 'import', "move the clients' tokens from the file in a folder into the cluster").action(
+    importTokens,
+  );
 }
 
-async function add(
-  folder: string,
+function add(
+  config: string,
   name: string,
   permissions: string,
-  { expires, allowSiblings = false }: { expires?: string; allowSiblings?: boolean },
+  flags: TokenFlags & { readonly expires?: number; readonly allowSiblings?: boolean },
 ): Promise<void> {
-  if (!allowSiblings) requireSeparators(folder, name, permissions);
-  const token = generateToken();
-  const line = `${permissions}${expires === undefined ? '' : `,expires=${expires}`} ${token} ${name}`;
-  await editTokens(folder, (texts, lines) => {
-    if (lines.some((each) => each.name === name))
-      throw new UsageError(`there is a token named ${name} already: remove it first, or choose another name`);
-    return [...texts, line];
-  });
-  if (expires !== undefined) warn(`the token expires at ${expires}`);
-  print(token);
+  const { expires, allowSiblings = false } = flags;
+  if (!allowSiblings) requireSeparators(name, permissions);
+  return addToken(config, { name, permissions, ...(expires !== undefined && { expires_at: expires }) }, flags);
 }
 
 /** @throws UsageError with the command that has a slash after each prefix that lacks a separator */
-function requireSeparators(folder: string, name: string, permissions: string): void {
+function requireSeparators(name: string, permissions: string): void {
   const prefixOf = (part: string): string => {
     const grant = parseGrant(part);
     return typeof grant === 'string' ? '' : grant.prefix;
@@ -99,66 +61,8 @@ function requireSeparators(folder: string, name: string, permissions: string): v
   if (problem === undefined) return;
   const corrected = parts.map((part) => (endsInWord(prefixOf(part)) ? `${part}/` : part)).join(',');
   throw new UsageError(
-    `${problem}, as in: ${retyped({}, [folder, name, corrected])}; for a single key or file, or to reach all such names, add --allow-siblings instead`,
+    `${problem}, as in: ${retyped({}, [name, corrected])}; for a single key or file, or to reach all such names, add --allow-siblings instead`,
   );
-}
-
-function remove(folder: string, name: string): Promise<void> {
-  return editTokens(folder, (texts, lines) => {
-    const numbers = lines.filter((each) => each.name === name.normalize()).map(({ number }) => number);
-    if (numbers.length === 0)
-      throw new CommandError('there is no token of that name; token list shows the names');
-    return texts.filter((_text, at) => !numbers.includes(at + 1));
-  });
-}
-
-function list(folder: string, { output }: { readonly output: 'table' | 'json' }): void {
-  const tokens = watchedTokens(tokensFileIn(folder)).current.lines.map(
-    ({ name, permissions, expiresAt }) => ({
-      name,
-      permissions,
-      expires: expiresAt === undefined ? null : timeText(expiresAt),
-      isExpired: (expiresAt ?? Infinity) <= Date.now(),
-    }),
-  );
-  const rows = tokens.map(({ name, permissions, expires, isExpired }) => [
-    terminalText(name),
-    terminalText(permissions),
-    `${expires ?? 'never'}${isExpired ? ' (expired)' : ''}`,
-  ]);
-  print(output === 'json' ? JSON.stringify(tokens) : table(['NAME', 'PERMISSIONS', 'EXPIRES'], rows));
-}
-
-function tokensFileIn(path: string): string {
-  const folder = findServerFolder(path);
-  if (folder === undefined) throw new UsageError(`${path} is not a directory: give ${FOLDER_HELP}`);
-  return folder.tokens;
-}
-
-/** Replaces the file in one step, and only by a valid one. A server that runs as its owner can still read it. */
-async function editTokens(
-  folder: string,
-  edit: (texts: readonly string[], lines: readonly TokenLine[]) => readonly string[],
-): Promise<void> {
-  const given = tokensFileIn(folder);
-  try {
-    const path = realpathSync(given);
-    await withFolderLock(dirname(path), () => {
-      const before = utf8Text(readFileSync(path), given, UsageError);
-      const texts = edit(before.trimEnd().split(/\r\n|\r|\n/), parseTokens(before, given).lines);
-      const after = `${texts.join('\n')}\n`;
-      parseTokens(after, `nothing was changed, because the new ${given}`);
-      const { mode, uid, gid } = statSync(path);
-      const next = `${path}.new`;
-      writeFileSync(next, after, { mode: 0o600, flush: true });
-      chownSync(next, uid, gid);
-      chmodSync(next, mode);
-      renameSync(next, path);
-    });
-  } catch (error) {
-    throw asCommandError(error);
-  }
-  warn(`copy ${given} to each machine; a server uses its new file within 5 s`);
 }
 
 function parseName(text: string): string {
@@ -174,14 +78,10 @@ function parsePermissions(text: string): string {
   );
 }
 
-function parseExpiry(text: string): string {
+function parseExpiry(text: string): number {
   const isDate = /^\d{4}-\d\d-\d\d(?:T[\d:]+Z)?$/.test(text);
   const endMs = isDate ? Date.parse(text) : Date.now() + parseInterval(text);
   if (endMs > Date.now() && (!isDate || timeText(endMs).startsWith(text.slice(0, 10))))
-    return timeText(Math.ceil(endMs / 1_000) * 1_000);
+    return Math.ceil(endMs / 1_000) * 1_000;
   throw new InvalidArgumentError('Write an age such as 90d, or a date in the future such as 2030-01-31.');
-}
-
-function timeText(ms: number): string {
-  return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
 }
