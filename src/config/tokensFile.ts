@@ -85,6 +85,8 @@ export interface TokenLine {
   /** Such as `line 3` if the line names nobody. */
   readonly name: string;
   readonly isNamed: boolean;
+  /** Whether the line holds only the digest of its token. */
+  readonly isDigest?: boolean | undefined;
   /** The SHA-256 of its token. Absent for the line with `*`, and for the line of a certificate. */
   readonly digest?: string | undefined;
   /** The first word, without the mark of a digest and the expiry. */
@@ -102,7 +104,7 @@ interface TokenRecord {
 }
 
 interface Line extends Principal, TokenLine {
-  /** The second word: the token or its digest. */
+  /** The token or its digest. */
   readonly token: string;
   /** The line is for a client certificate, and `token` is its common name. */
   readonly isCertificate?: true;
@@ -119,8 +121,8 @@ const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
 const GRANT_PART = /\b(?:keys|files)=/i;
 /** The expiry is part of the first word, so that a server which does not know it refuses the line instead of ignoring it. */
 const EXPIRY = /,expires=([^,]*)$/i;
-/** Precedes the expiry. A server that does not know the mark refuses the line, instead of taking the digest for the token. */
-const DIGEST_MARK = /,sha256$/i;
+/** Precedes the expiry. In the first word, neither an older server nor a script can take the digest for the token. */
+const DIGEST_MARK = /,sha256=([^,]*)$/i;
 const DIGEST = /^[0-9a-f]{64}$/;
 const UNKNOWN_LEVEL = 'its level is monitor, read, backup, write, operate or peer';
 const WRITE_ALL: readonly Grant[] = [
@@ -148,7 +150,7 @@ function modeWarnings(path: string): string[] {
 
 /**
  * Reads lines of `LEVEL TOKEN NAME`; the name may be left out, and `#` begins a comment. A limited token has its
- * permissions in place of the level, and `LEVEL,sha256` marks a digest in place of the token. No message quotes a line: in a line that is wrong,
+ * permissions in place of the level, and `LEVEL,sha256=DIGEST NAME` has only the digest of its token. No message quotes a line: in a line that is wrong,
  * any word may be a secret.
  *
  * @param source the name of the file, for messages
@@ -201,8 +203,9 @@ export function parseTokens(text: string, source: string): Tokens {
     peerTokens,
     holders,
     certified: new Map(certificates.map((line) => [line.token, principalOf(line, everybody)])),
-    lines: all.map(({ number, name, isNamed, digest, permissions, expiresAt }) => ({
+    lines: all.map(({ number, name, isNamed, isDigest, digest, permissions, expiresAt }) => ({
       number,
+      isDigest,
       name,
       isNamed,
       digest,
@@ -233,7 +236,7 @@ export function parseTokens(text: string, source: string): Tokens {
 export function digestLineOf({ digest, name, permissions, expires_at }: TokenRecord): string {
   const expiry =
     expires_at === undefined ? '' : `,expires=${new Date(expires_at).toJSON().replace(/\.\d+Z$/, 'Z')}`;
-  return `${permissions},sha256${expiry} ${digest} ${name}`.trimEnd();
+  return `${permissions},sha256=${digest}${expiry} ${name}`.trimEnd();
 }
 
 /** Why the cluster cannot have a token with this name and these permissions; undefined if it can. It quotes neither. */
@@ -334,11 +337,13 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   const wrong = (reason: string): ConfigError => new ConfigError(`${source}:${number}: ${reason}`);
   const words = text.trim().split(/\s+/);
   const commentAt = words.findIndex((word) => word.startsWith('#'));
-  const [firstWord = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
+  const [firstWord = '', ...others] = commentAt < 0 ? words : words.slice(0, commentAt);
   if (firstWord === '') return undefined;
   const marked = firstWord.replace(EXPIRY, '');
   const permissions = marked.replace(DIGEST_MARK, '');
-  const isDigest = permissions !== marked;
+  const digest = DIGEST_MARK.exec(marked)?.[1];
+  const isDigest = digest !== undefined;
+  const [token, ...rest] = isDigest ? [digest, ...others] : others;
   const end = EXPIRY.exec(firstWord)?.[1];
   const expiresAt = end === undefined ? undefined : Date.parse(end);
   if (expiresAt !== undefined && new Date(expiresAt).toJSON() !== end?.replace(/Z$/, '.000Z'))
@@ -350,9 +355,7 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   if (isDigest && (level === 'peer' || first !== permissions))
     throw wrong('the token of the servers and the line of a certificate cannot be a digest');
   if (isDigest && !DIGEST.test(token ?? ''))
-    throw wrong(
-      'after sha256, the second word is the SHA-256 of the token, as 64 lowercase hexadecimal digits',
-    );
+    throw wrong('after sha256= comes the SHA-256 of the token, as 64 lowercase hexadecimal digits');
   if (level === 'backup' && token === EVERYBODY) throw wrong('the line with * cannot have the level backup');
   if (end !== undefined && (level === 'peer' || token === EVERYBODY || first !== permissions))
     throw wrong('the token of the servers, the line with * and the line of a certificate cannot expire');
@@ -408,6 +411,7 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
     digest: token === EVERYBODY ? undefined : isDigest ? token : digestOfToken(token),
     name: name === '' ? `line ${number}` : name,
     isNamed: name !== '',
+    isDigest,
   };
 }
 

@@ -25,7 +25,7 @@ describe('the tokens of a cluster', () => {
     const lines = [
       `peer ${PEER} servers`,
       `write ${IN_FILE} old`,
-      `read,sha256 ${digestOfToken(HASHED)}`,
+      `read,sha256=${digestOfToken(HASHED)}`,
       'monitor *',
     ];
     const file = temporaryFile('tokens', lines.join('\n'));

@@ -6,10 +6,14 @@ import { pathWord } from '../../config/advice.js';
 import { addressOf, parseClusterFile } from '../../config/clusterFile.js';
 import { ADMIN_FILE, CA_KEY_FILE, pathsIn, SERVERS_FOLDER } from '../../config/serverFolder.js';
 import { tlsPathsIn } from '../../config/tlsFiles.js';
+import { digestLineOf } from '../../config/tokensFile.js';
 import { isLoopbackOnly } from '../../process/listenAddresses.js';
+import { digestOfToken } from '../../protocol/tokens.js';
 import { shellWord } from '../../util/shellWord.js';
 import { asCommandError, print, UsageError } from '../shared/command.js';
-import { generateToken } from './tokenCommand.js';
+import { generateToken } from './tokenFile.js';
+
+const BACKUP_FILE = 'backup.env';
 
 export function setupCommand(program: Command): void {
   program
@@ -59,9 +63,12 @@ async function writeFiles(directory: string, addresses: readonly Address[]): Pro
   parseClusterFile(clusterText, 'cluster.txt');
   if (existsSync(directory) && readdirSync(directory).some((name) => name !== 'lost+found'))
     throw new UsageError(`${directory} is not empty, and nothing was changed: name a new directory`);
-  const [folder = '', caKey = '', adminFile = ''] = [SERVERS_FOLDER, CA_KEY_FILE, ADMIN_FILE].map((name) =>
-    resolve(directory, name),
-  );
+  const [folder = '', caKey = '', adminFile = '', backupFile = ''] = [
+    SERVERS_FOLDER,
+    CA_KEY_FILE,
+    ADMIN_FILE,
+    BACKUP_FILE,
+  ].map((name) => resolve(directory, name));
   const paths = pathsIn(folder);
   const write = (path: string, texts: readonly string[]): void =>
     writeFileSync(path, texts.map((line) => `${line}\n`).join(''), { flag: 'wx', flush: true });
@@ -71,23 +78,25 @@ async function writeFiles(directory: string, addresses: readonly Address[]): Pro
   try {
     const { CertificateFolder } = await import('../../certs/certificateFolder.js');
     await new CertificateFolder(paths.tls, caKey).create(addresses.map(({ host }) => host));
-    const admin = generateToken();
-    const monitor = generateToken();
-    write(paths.tokens, [
-      `peer ${generateToken()} servers`,
-      `operate ${admin} admin`,
-      `operate ${generateToken()} backup`,
-      `monitor ${monitor} monitor`,
-    ]);
-    write(paths.environment, [`SURFSTORE_TOKEN=${monitor}`]);
-    write(adminFile, [
-      `export SURFSTORE_CLUSTER=${shellWord(paths.clusterFile)}`,
-      `export SURFSTORE_CA=${shellWord(tlsPathsIn(paths.tls).ca)}`,
-      `export SURFSTORE_TOKEN=${admin}`,
-    ]);
+    const tokens = [`peer ${generateToken()} servers`];
+    const issue = (name: string, permissions: string): string => {
+      const token = generateToken();
+      tokens.push(digestLineOf({ digest: digestOfToken(token), name, permissions }));
+      return `SURFSTORE_TOKEN=${token}`;
+    };
+    const exports = (token: string): string[] =>
+      [
+        `SURFSTORE_CLUSTER=${shellWord(paths.clusterFile)}`,
+        `SURFSTORE_CA=${shellWord(tlsPathsIn(paths.tls).ca)}`,
+        token,
+      ].map((assignment) => `export ${assignment}`);
+    write(adminFile, exports(issue('admin', 'operate')));
+    write(backupFile, exports(issue('backup', 'backup')));
+    write(paths.environment, [issue('monitor', 'monitor')]);
+    write(paths.tokens, tokens);
     writeFileSync(paths.clusterFile, clusterText, { flag: 'wx', flush: true });
   } catch (error) {
-    for (const path of [folder, caKey, adminFile]) rmSync(path, { recursive: true, force: true });
+    for (const path of [folder, caKey, adminFile, backupFile]) rmSync(path, { recursive: true, force: true });
     throw error;
   }
 }
@@ -106,6 +115,6 @@ function nextSteps(directory: string, isLocal: boolean): string {
     'Then, in another shell:',
     `  source ${shellWord(resolve(directory, ADMIN_FILE))}`,
     '  surfstore health --wait 30s',
-    `Keep ${pathOf(CA_KEY_FILE)} and ${pathOf(ADMIN_FILE)} to yourself: no server needs them.`,
+    `Keep ${pathOf(CA_KEY_FILE)}, ${pathOf(ADMIN_FILE)} and ${pathOf(BACKUP_FILE)} to yourself: no server needs them.`,
   ].join('\n');
 }

@@ -39,7 +39,8 @@ async function withTokens(
     const list = await listOf(connection, 'file' in flags && isClusterFolder(config));
     if (list?.replicated === true)
       return action({ ...list, connection, tokens: list.tokens.filter(({ revoked }) => !revoked) });
-    if (!isClusterFolder(config)) throw new CommandError(`${NOT_YET}; give the folder that setup has written`);
+    if (!isClusterFolder(config))
+      throw new CommandError(`${NOT_YET}; give the folder that setup has written`);
     warn(NOT_YET);
     return action(undefined);
   });
@@ -55,7 +56,7 @@ async function listOf(connection: Connection, hasFile: boolean): Promise<TokenLi
     if (!hasFile || !['noLeader', 'deadline', 'unreachable'].includes(error.code)) throw error;
     throw new CommandError(
       `${error.message}; nothing was changed; start the servers, or use only the file of tokens: ${retyped({ '--file': true })}`,
-      EXIT.unavailable,
+      EXIT.noLeader,
     );
   }
 }
@@ -90,7 +91,9 @@ async function appendLine(folder: string, given: Omit<TokenRecord, 'digest'>, to
   await editLines(
     folder,
     (_line, text) => [text],
-    (lines) => [lines.some(({ isDigest }) => isDigest) && isClientToken(record) ? digestLineOf(record) : inClear],
+    (lines) => [
+      lines.some(({ isDigest }) => isDigest) && isClientToken(record) ? digestLineOf(record) : inClear,
+    ],
   );
   askForCopies(folder);
 }
@@ -104,7 +107,8 @@ export function removeToken(
     nameOf(token) === name.normalize() && (flags.id === undefined || idOf(token) === flags.id);
   const isMeantLine = (line: TokenLine): boolean => isMeant(listedLine(line));
   return withTokens(config, flags, async (cluster) => {
-    const lines = cluster === undefined || isClusterFolder(config) ? readLines(config).filter(isMeantLine) : [];
+    const lines =
+      cluster === undefined || isClusterFolder(config) ? readLines(config).filter(isMeantLine) : [];
     const meant = [...(cluster?.tokens.filter(isMeant) ?? []), ...lines.map(listedLine)];
     if (meant.length === 0)
       throw new CommandError(
@@ -141,7 +145,9 @@ export function importTokens(folder: string, flags: TokenFlags): Promise<void> {
     const held = new Set(tokens.filter(({ in_cluster }) => in_cluster).map(({ digest }) => digest));
     const records = lines.map(recordOf).filter(({ digest }) => !held.has(digest));
     await addTokens(connection, records);
-    const valid = new Set((await listTokens(connection)).tokens.flatMap((each) => (each.revoked ? [] : each.digest)));
+    const valid = new Set(
+      (await listTokens(connection)).tokens.flatMap((each) => (each.revoked ? [] : each.digest)),
+    );
     const moved = new Set(lines.map(({ digest }) => digest));
     await editLines(folder, (line, text) => {
       if (!isClientToken(line) || !moved.has(line.digest)) return [text];

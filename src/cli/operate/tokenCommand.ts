@@ -1,7 +1,9 @@
+import { dirname } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { endsInWord, separatorProblem } from '../../protocol/prefixes.js';
 import { parseGrant } from '../../util/grants.js';
 import { retyped } from '../shared/advice.js';
+import { folderAround } from '../shared/clusterFolder.js';
 import { addOutputFlags, clientCommand, UsageError } from '../shared/command.js';
 import { parseInterval } from '../shared/duration.js';
 import { addToken, importTokens, removeToken, showTokens, type TokenFlags } from './tokenActions.js';
@@ -25,18 +27,30 @@ export function tokenCommand(program: Command): void {
     )
     .option('--allow-siblings', 'accept a prefix such as app, which also covers app-admin/')
     .option('--file', FILE_HELP, false)
-    .action(add);
+    .action(inFolder(add));
   addOutputFlags(clientCommand(token, 'list', 'list who has access, and when each token was last used'))
     .option('--file', FILE_HELP, false)
-    .action(showTokens);
+    .action(inFolder(showTokens));
   clientCommand(token, 'remove', 'revoke the tokens of this name for ever')
     .argument('<name>', 'the name of the token')
     .option('--id <id>', 'only the token with this id, which token list shows')
     .option('--file', FILE_HELP, false)
-    .action(removeToken);
-  clientCommand(token, 'import', "move the clients' tokens from the file in a folder into the cluster").action(
-    importTokens,
-  );
+    .action(inFolder(removeToken));
+  clientCommand(
+    token,
+    'import',
+    "move the clients' tokens from the file in a folder into the cluster",
+  ).action(inFolder(importTokens));
+}
+
+/** The cluster file of admin.env stands for its folder, which has the peer token. */
+function inFolder<Rest extends unknown[]>(
+  action: (config: string, ...rest: Rest) => Promise<void>,
+): (config: string, ...rest: Rest) => Promise<void> {
+  return (config, ...rest) => {
+    const folder = folderAround(config);
+    return action(folder === undefined ? config : dirname(folder.clusterFile), ...rest);
+  };
 }
 
 function add(
@@ -47,7 +61,11 @@ function add(
 ): Promise<void> {
   const { expires, allowSiblings = false } = flags;
   if (!allowSiblings) requireSeparators(name, permissions);
-  return addToken(config, { name, permissions, ...(expires !== undefined && { expires_at: expires }) }, flags);
+  return addToken(
+    config,
+    { name, permissions, ...(expires !== undefined && { expires_at: expires }) },
+    flags,
+  );
 }
 
 /** @throws UsageError with the command that has a slash after each prefix that lacks a separator */

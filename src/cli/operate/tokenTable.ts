@@ -49,7 +49,10 @@ export function tokensText(
       `${token.expires ?? (token.isCertificate ? 'with its certificate' : 'never')}${token.isExpired ? ' (expired)' : ''}`,
       token.id,
       ...(knowsUses
-        ? [token.lastUsed ?? 'no record', token.inCluster ? 'cluster' : `file of ${token.inFilesOf.join(', ')}`]
+        ? [
+            token.lastUsed ?? 'no record',
+            token.inCluster ? 'cluster' : `file of ${token.inFilesOf.join(', ')}`,
+          ]
         : []),
     ]),
   );

@@ -273,7 +273,7 @@ function peerReportsOf(
 }
 
 function levelsOf(
-  { options, log }: ServerSetup,
+  { options, log, tokens }: ServerSetup,
   raft: RaftConfig,
   { level }: ServiceState,
   due: () => void,
@@ -282,6 +282,8 @@ function levelsOf(
     raft,
     level,
     afterMs: options.levelAfter * 1000,
+    // The assignment's server needs nothing of the highest level, so its log begins as it did before.
+    raisesNewCluster: raft.hasDirectory || tokens !== undefined,
     due,
     silenceMs: SILENT_TIMEOUTS * options.electionMaxMs,
     nowMs: () => performance.now(),

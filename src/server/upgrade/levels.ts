@@ -17,7 +17,7 @@ interface LevelOptions {
   readonly highest?: number;
   /** How long all servers must have supported the highest level before the cluster rises to it. */
   readonly afterMs: number;
-  /** Whether a new cluster gets the highest level without that wait. A model of an older release says no. @default true */
+  /** Whether a new cluster gets the highest level without that wait. @default true */
   readonly raisesNewCluster?: boolean;
   /** Called when a response has made the rise of a new cluster due. */
   readonly due?: () => void;
