@@ -136,6 +136,7 @@ const EXAMPLES: readonly string[] = [
   'token add my-cluster shop write:keys=shop/ --expires 90d',
   'token list my-cluster',
   'token remove my-cluster shop',
+  'token import my-cluster',
   'certs cluster.txt tls',
   'backup follow backups',
   'backup check backups --quick --max-age 5m',

@@ -176,7 +176,7 @@ describe('the defaults of a server', () => {
     );
     await Promise.all(servers.map(({ ready }) => ready));
     expect(await run(['health', '--wait', '60s'], env)).to.match(/^0 healthy/);
-    await run(['token', 'remove', folder, 'backup']);
+    await run(['token', 'remove', folder, 'backup', '--file']);
     const report = await until(
       'the difference shows',
       async () => {
@@ -198,7 +198,7 @@ describe('surfstore setup', () => {
     const { directory, folder } = await setUp(3);
     for (const name of ['', ...readdirSync(directory, { recursive: true })])
       expect(statSync(join(directory, name)).mode & 0o077, name).to.equal(0);
-    expect(readdirSync(directory)).to.have.members(['admin.env', 'ca.key', 'servers']);
+    expect(readdirSync(directory)).to.have.members(['admin.env', 'backup.env', 'ca.key', 'servers']);
     expect(await run(['setup', directory, 'localhost:1'])).to.match(/^2 .*is not empty/);
     expect(await run(['certs', join(folder, 'cluster.txt'), join(folder, 'tls'), '--renew'])).to.match(/^0 /);
     await run(['certs', join(folder, 'cluster.txt'), join(folder, 'tls'), '--client', 'kube']);
@@ -246,11 +246,8 @@ describe('surfstore setup', () => {
     expect(await run(['crash', '0'], env)).to.match(/^1 .*start it with --chaos-hooks/);
 
     const add = (...args: string[]) => callSurfstore(['token', 'add', directory, ...args]).output();
-    // `health` makes the server read its tokens.
-    const setWith = async (token: string, key = 'shop/a') => {
-      await run(['health'], env);
-      return run(['kv', 'set', key, '1'], { ...env, SURFSTORE_TOKEN: token });
-    };
+    const setWith = (token: string, key = 'shop/a') =>
+      run(['kv', 'set', key, '1'], { ...env, SURFSTORE_TOKEN: token });
     const token = await add('shop', 'write:keys=shop/', '--expires', '90d');
     expect([await setWith(token), await setWith(token, 'other')].join()).to.match(/^0 ,1 /);
     expect(await run(['token', 'list', folder]))
@@ -258,18 +255,16 @@ describe('surfstore setup', () => {
       .and.not.include(token);
     const before = readFileSync(join(folder, 'tokens'), 'utf8');
     for (const args of [
-      ['add', folder, 'shop', 'read'],
       ['add', folder, 'x', 'wrong'],
       ['add', folder, 'x', 'peer', '--expires', '1d'],
       ['remove', folder, 'servers'],
     ])
       expect(await run(['token', ...args]), args.join(' ')).to.match(/^2 /);
     expect(readFileSync(join(folder, 'tokens'), 'utf8')).to.equal(before);
-    expect(await run(['token', 'remove', folder, 'shop'])).to.match(/^0 .*to each machine/);
-    expect(await setWith(token)).to.match(/^1 .*does not know the token/);
+    expect(await run(['token', 'remove', folder, 'shop'])).to.equal('0 ');
+    expect(await setWith(token)).to.match(/^1 .*was revoked/);
 
     const brief = await add('brief', 'write', '--expires', '5s');
-    await run(['health'], env);
     const client = connect(env.SURFSTORE_CLUSTER, { token: brief, ca: env.SURFSTORE_CA });
     const watching = (async () => {
       for await (const change of client.keys.watch('shop/')) expect(change.name).to.equal('shop/a');

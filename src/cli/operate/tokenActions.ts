@@ -120,7 +120,9 @@ export function removeToken(
     if (cluster !== undefined && revoked.length === meant.length) return;
     if (cluster !== undefined && lines.length === 0 && !isClusterFolder(config))
       throw new UsageError('only the file of tokens holds this line: give the folder that setup has written');
-    askForCopies(config, 'a server accepts what its own file has, unless the cluster has revoked it');
+    askForCopies(config);
+    if (cluster === undefined && revoked.length > 0)
+      warn('the cluster has not revoked the token, so an older copy of the file would bring it back');
   });
 }
 
