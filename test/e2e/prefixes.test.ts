@@ -51,8 +51,8 @@ describe('a prefix without its slash', () => {
     for (const permissions of ['write:keys=shop', 'read:keys=a/,read:files=caf%C3%A9', 'read:keys=user1'])
       await server.expectFailure(`surfstore token add c shop ${permissions}`, 2, 'add --allow-siblings');
     const { stdout } = await server.run(
-      `surfstore token add c wide write:keys=shop --allow-siblings; surfstore token add c all 'read:keys=*,write:keys=shop:'
-       surfstore token list c --json`,
+      `surfstore token add c wide write:keys=shop --allow-siblings --file; surfstore token add c all 'read:keys=*,write:keys=shop:' --file
+       surfstore token list c --json --file`,
     );
     expect(stdout).to.include('"write:keys=shop"').and.include('"all"').and.not.include('"shop"');
   });
