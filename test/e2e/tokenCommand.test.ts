@@ -88,9 +88,14 @@ describe('surfstore token', () => {
     const token = /TOKEN=(\w+)/.exec(readFileSync(join(before.folder, 'backup.env'), 'utf8'))[1];
     expect(await run(['backup', 'save', before.folder, backup], token)).to.match(/^0 /);
 
+    const saved = join(
+      backup,
+      readdirSync(backup).find((name) => name.endsWith('.jsonl')),
+    );
     const after = await setUp();
     const data = join(after.folder, 'servers-data', 'server0');
-    expect(await run(['backup', 'restore', backup, after.folder, '0', '--data-dir', data]))
+    const restored = await run(['backup', 'restore', saved, after.folder, '0', '--data-dir', data]);
+    expect(restored, restored)
       .to.match(/^0 [^]*kept/)
       .and.not.include('removed');
     await after.start();
