@@ -1390,7 +1390,7 @@ paths:
                 type: object
                 required: [replicated, tokens, unanswered]
                 properties:
-                  replicated: { type: boolean, description: False while the feature level is below 7. }
+                  replicated: { type: boolean, description: False in memory and below feature level 7. }
                   unanswered: { type: array, items: { type: integer } }
                   tokens:
                     type: array

@@ -30,6 +30,9 @@ export async function adoptNewestTokens(backup: FoundBackup, warn: Warn): Promis
   for (const each of later)
     if (each.header.cluster === newest.header.cluster || sharesDigest(each.table, newest.table))
       newest = each;
+  const skipped = later.findLast(({ table }) => !table.isEmpty);
+  if (skipped !== undefined && compare(skipped.header, newest.header) > 0)
+    warn(`warning: the tokens of ${skipped.file} are left out, because it seems to be from another cluster`);
   const tokens = [...newest.table.values()];
   const revoked = [own, ...later].flatMap(({ table }) => [...table.revokedDigests()]);
   state.tokens.load().install();

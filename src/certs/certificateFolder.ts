@@ -216,6 +216,10 @@ export class CertificateFolder {
       throw new ConfigError(
         `the authority expired on ${signer.certificate.validTo}; create a new one with --new-ca`,
       );
+    if (Date.parse(signer.certificate.validFrom) > this.now)
+      throw new ConfigError(
+        `the authority is valid only from ${signer.certificate.validFrom}; set this machine's clock, or create a new one with --new-ca`,
+      );
     return signer;
   }
 

@@ -225,7 +225,12 @@ function servicesOf(
       failureOf: (peer) => peers.transport.failureOf(peer),
       whyNotAllNew: () => peers.guard.whyNotAllNew(),
       pingPeer: (peer) => peers.leaderCalls.pingPeer(peer),
-      tokens: tokens && { file: tokens, uses, reportOf: (peer) => peers.leaderCalls.tokenReportOf(peer) },
+      tokens: tokens && {
+        file: tokens,
+        uses,
+        isDurable: options.dataDir !== undefined,
+        reportOf: (peer) => peers.leaderCalls.tokenReportOf(peer),
+      },
       onCollected: metrics.blocks.collected,
       budgets,
     },

@@ -368,9 +368,10 @@ const scenariosOfOne: Record<string, (a: Remote, p: string, surroundings: Surrou
   },
 
   async 'waiters beyond 32 wait in the client, where their deadlines and close apply'(a, p, { open }) {
-    const lock = await a.open('lock', [p]);
+    const ttlMs = 3_600_000;
+    const lock = await a.open('lock', [p], { ttlMs });
     const crowd = await open();
-    const waiters = Array.from({ length: 40 }, () => crowd.failure('lock', [p]));
+    const waiters = Array.from({ length: 40 }, () => crowd.failure('lock', [p], { ttlMs }));
     await queued(a, p, 33);
     for (const deadlineMs of [0, 100])
       expect(await crowd.failure('lock', [p], { deadlineMs })).to.equal('conflict');

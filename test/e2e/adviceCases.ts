@@ -165,11 +165,12 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
   },
   {
     title: 'the second token of a name',
-    source: "commandLine('token remove'",
+    source: ["commandLine('token remove'", 'once nobody uses it'],
     before: '"${main[@]}" setup "my cluster" localhost:$FREE_PORT',
     typed: 'surfstore token add "my cluster" backup read --file',
     status: 0,
     advice: /uses it, run: (.*)/,
+    paste: (advice) => `${advice} --file`,
     check: 'grep backup "my cluster/servers/tokens"',
     output: /^read,sha256=\w+ backup\n$/,
   },

@@ -129,7 +129,9 @@ describe('the tokens of a backup', () => {
       const { file } = await store.server.save(store.directory);
       addForeignBackup(...records, { token: token('other') }, { revoked: digestOfToken('of a file') });
       const backup = await store.read(undefined, file);
-      await adoptNewestTokens(backup, (warning) => expect.fail(warning));
+      const warnings: string[] = [];
+      await adoptNewestTokens(backup, (warning) => warnings.push(warning));
+      expect(warnings).to.have.length(names.includes('other') ? 0 : 1);
       const { tokens } = backup.state;
       expect([...tokens.values()].map(({ name }) => name)).to.deep.equal(names);
       expect(tokens.get(digestOfToken('of a file'))).to.equal('revoked');

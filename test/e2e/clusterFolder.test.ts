@@ -21,7 +21,7 @@ describe('the folder of setup, in place of a cluster file', () => {
   /** The variables that `source FOLDER/admin.env` sets. */
   function sourced(folder: string): Record<string, string> {
     const lines = readFileSync(join(cwd, folder, 'admin.env'), 'utf8').matchAll(/export (\w+)=(.*)/g);
-    return Object.fromEntries([...lines].map(([, name, value]) => [name, value]));
+    return Object.fromEntries([...lines].map(([, name = '', value = '']) => [name, value] as const));
   }
 
   before(async () => {

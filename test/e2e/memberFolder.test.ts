@@ -80,6 +80,22 @@ describe('member commands with the folder of setup', () => {
     expect(await run('health c --wait 60s')).to.match(/^0 /);
   });
 
+  it('go by the members, and not by an old copy of the folder', async () => {
+    cpSync(join(cwd, 'c'), join(cwd, 'old'), { recursive: true });
+    await servers[2].kill();
+    expect(await run(`member move c 2 ${addresses[3]} --timeout 60s --no-wait`)).to.match(/^0 /);
+    expect(await run(`member remove old ${addresses[2]}`)).to.match(/^1 .*no member has the address/);
+    expect(await run(`member add old ${addresses[4]} --no-wait`)).to.match(/^0 /);
+    expect(readFileSync(join(cwd, 'old/servers/cluster.txt'), 'utf8')).to.include(
+      `metadata2: ${addresses[3]}`,
+    );
+
+    await Promise.all(servers.map((server) => server.kill()));
+    expect(await run('recover machine0 0 --data-dir machine0-data/server0')).to.include(
+      `lacks server 2 at ${addresses[3]} and server 3 at ${addresses[4]}`,
+    );
+  });
+
   it('change nothing if the cluster refuses, or the key of the authority is missing', async () => {
     const files = (): string[] => ['cluster.txt', 'tls/tls.crt'].map(textOf);
     const before = files();

@@ -33,14 +33,11 @@ describe('the first transaction of a new cluster', () => {
       expect(await post(2, '/records', { keys: ['k'] })).to.deep.include({
         keys: [{ name: 'k', revision, value: 1, created: revision, version: 1 }],
       });
-      // Without `--level-after`, the level rises as soon as the last server has answered.
+      // The level rises as soon as the last server has answered; the assignment's server is in no hurry.
+      const level = durable ? 7 : 6;
       for (const id of cluster.ids)
-        await until('the level has risen', async () => (await cluster.status(id))['clusterLevel'] === 7);
-      for (const id of cluster.ids)
-        expect(await cluster.status(id)).to.deep.include({
-          clusterLevel: 7,
-          levelHeldBackBy: [],
-          levelRisesInSeconds: -1,
-        });
+        await until('the level has risen', async () => (await cluster.status(id))['clusterLevel'] === level);
+      for (const id of durable ? cluster.ids : [])
+        expect(await cluster.status(id)).to.deep.include({ levelHeldBackBy: [], levelRisesInSeconds: -1 });
     });
 });

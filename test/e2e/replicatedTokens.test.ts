@@ -144,6 +144,19 @@ describe('the tokens of a cluster', () => {
     expect(await settled(id, PEER, 'GET /values/late')).to.match(/^404 /);
   });
 
+  it('see no later name in the logs that such a server fetches from its peers', async () => {
+    const token = await add('thief');
+    for (const id of cluster.ids) await settled(id, token, 'GET /keys');
+    await whileCutOff(async (id) => {
+      await revoke(token);
+      await call(await cluster.leader(LONG_TIMEOUT_MS), 'updatefile', ['later', 1, ['h']]);
+      expect(await ask(id, PEER, 'GET /ui/logs')).to.include('later');
+      expect(await ask(id, token, 'GET /ui/logs'))
+        .to.match(/^200 /)
+        .and.not.include('later');
+    });
+  });
+
   it('lose their watches before a later change is delivered, also where both arrive together', async () => {
     const token = await add('watcher');
     const key = btoa('secret');

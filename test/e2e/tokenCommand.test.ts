@@ -23,7 +23,7 @@ async function setUp(main?: string) {
     text: () => readFileSync(file, 'utf8'),
     add: (...args: string[]) => surfstore(['token', 'add', folder, ...args]).output(),
     set: (token: string) => run(['kv', 'set', folder, 'key', '1', '--timeout', '2m'], token),
-    async start(program?: string, ...flags: string[]) {
+    start: async (program?: string, ...flags: string[]) => {
       const server = surfstore(['server', folder, '0', ...flags], { main: program });
       expect(await run(['health', folder, '--wait', '2m']), server.stderr).to.match(/^0 healthy/);
       return server;
@@ -54,9 +54,11 @@ describe('surfstore token', () => {
   it('carries a cluster of the last release over, after which no copy of the file brings a token back', async () => {
     const { folder, file, text, start, add, set } = await setUp(lastReleaseMain);
     const old = await start(lastReleaseMain);
-    const [kept, removed] = [await add('kept', 'write'), await add('removed', 'write')];
+    const kept = await add('kept', 'write');
+    const removed = await add('removed', 'write');
     expect(text()).to.include(kept);
     expect(await run(['token', 'import', folder])).to.match(/^1 .*feature level/);
+    expect(await run(['token', 'add', folder, 'nightly', 'backup'])).to.match(/^1 [^]*use operate/);
     await old.kill();
     const yesterday = join(folder, 'yesterday');
     copyFileSync(file, yesterday);
@@ -79,10 +81,29 @@ describe('surfstore token', () => {
     expect(await set(removed)).to.match(/^1 .*was revoked/);
   });
 
+  it('uses the file for a cluster in memory, which would forget a revocation', async () => {
+    const { folder, file, text, add } = await setUp();
+    const servers = join(folder, 'servers');
+    surfstore([
+      'server',
+      join(servers, 'cluster.txt'),
+      '0',
+      '--in-memory',
+      '--tokens',
+      file,
+      '--tls',
+      join(servers, 'tls'),
+    ]);
+    await run(['health', folder, '--wait', '2m']);
+    await add('laptop', 'write');
+    expect(text()).to.include('laptop');
+  });
+
   it('has tokens that work after a restore on new machines', async () => {
     const before = await setUp();
     await before.start();
-    const [kept, removed] = [await before.add('kept', 'write'), await before.add('removed', 'write')];
+    const kept = await before.add('kept', 'write');
+    const removed = await before.add('removed', 'write');
     await run(['token', 'remove', before.folder, 'removed']);
     const backup = join(temporaryFolder(), 'backup');
     const token = /TOKEN=(\w+)/.exec(readFileSync(join(before.folder, 'backup.env'), 'utf8'))[1];

@@ -385,7 +385,7 @@ function whatToDo(config: string, id: string, { dataDir, blocks }: RestoreFlags,
     ...(blocks === undefined ? [] : ['--blocks', blocks]),
   ];
   const others = isAlone
-    ? '\nRestore no other server: start them on empty directories, with --join. They join as learners.' +
+    ? '\nRestore no other server: start them on empty directories, with --join and this cluster file. They join as learners.' +
       `\nServer ${id} serves at once as the only voter: writes rest on its disk alone until the others have caught up.`
     : '';
   return `Stop the old cluster, then, with your usual flags (such as --tls and --tokens): ${start.map(shellWord).join(' ')}${others}`;

@@ -73,10 +73,11 @@ export function lineOf(config: string, id: number): Line {
   );
 }
 
-/** The members, followed by the other servers of the folder. */
+/** The members, followed by the other servers of the folder. A copy of the folder may be older than the members. */
 export function knownLines({ members }: ClusterMembers, folder: MemberFolder | undefined): Line[] {
   const listed = (folder?.servers ?? []).map((server) => ({ id: server.id, address: addressOf(server) }));
-  return [...members.filter(({ address }) => address !== ''), ...listed];
+  const known = members.filter(({ address }) => address !== '');
+  return [...known, ...listed.filter(({ id }) => !known.some((member) => member.id === id))];
 }
 
 export function lineAt(lines: readonly Line[], address: string): Line | undefined {
@@ -95,13 +96,13 @@ export function numbered(targets: readonly (Line | string)[], known: readonly Li
   return lines;
 }
 
-/** These lines, and those of the members that the folder lacks because another copy of it was used to add them. */
+/** These lines, and those that the folder lacks because another copy of it was used to add or move their members. */
 export function changesFor(
   lines: readonly Line[],
   { members }: ClusterMembers,
   folder: MemberFolder,
 ): LineChanges {
-  const listed = folder.servers.map(({ id }) => id);
-  const missing = members.filter(({ id, address }) => address !== '' && !listed.includes(id));
+  const listed = folder.servers.map((server) => ({ id: server.id, address: addressOf(server) }));
+  const missing = members.filter(({ id, address }) => address !== '' && lineAt(listed, address)?.id !== id);
   return new Map([...missing, ...lines].map(({ id, address }) => [id, address]));
 }

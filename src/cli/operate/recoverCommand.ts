@@ -5,14 +5,15 @@ import { type Command, Option } from 'commander';
 import { describeTimeline, writeFirstSnapshot } from '../../backup/newTimeline.js';
 import { recoveryOf } from '../../backup/recovery.js';
 import { describeTokens } from '../../backup/restoredTokens.js';
-import { serverOf } from '../../config/clusterFile.js';
+import { addressOf, areSameServers, type ClusterConfig, serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { StoredState } from '../../driver/storage.js';
+import { readConfiguration } from '../../raft/membership/configuration.js';
 import { retireMark } from '../../server/blocks/prefixMarks.js';
 import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
 import { readCluster } from '../shared/clusterArgument.js';
-import { print, UsageError } from '../shared/command.js';
+import { print, UsageError, warn } from '../shared/command.js';
 import { withCluster } from '../shared/advice.js';
 
 interface RecoverFlags {
@@ -62,6 +63,12 @@ async function run(
     if (isEmpty) throw nothing;
     const stored = await promisify(storage.load.bind(storage))();
     print(withCluster(description(stored)));
+    const lacking = membersMissingFrom(cluster, stored);
+    if (lacking.length > 0)
+      warn(
+        `warning: ${config} lacks ${lacking.join(' and ')}, and the new cluster has only the servers of that file; ` +
+          'if it is out of date, copy the current one to every machine first',
+      );
     if (!acceptLoss) {
       print('Nothing was changed; to recover, run it again with --accept-loss.');
       return;
@@ -78,6 +85,21 @@ async function run(
     await new Promise((resolve) => storage.close(resolve));
     restoreOwnership(dataDir);
   }
+}
+
+/** `member add` and `member move` leave the files of the other machines as they are. */
+function membersMissingFrom(
+  { servers }: ClusterConfig,
+  { snapshot, released, entries }: StoredState,
+): string[] {
+  const all = [...(released?.membershipEntries ?? []), ...entries];
+  const entry = all.findLast(({ kind }) => kind === 'configuration') ?? snapshot?.configuration;
+  return (entry === undefined ? [] : readConfiguration(entry).members).flatMap(({ id, address }) =>
+    address === undefined ||
+    servers.some((each) => each.id === id && areSameServers([addressOf(each)], [address]))
+      ? []
+      : `server ${id} at ${address}`,
+  );
 }
 
 /** Files that root has created here are private, so the server's user could not read them. */

@@ -1,11 +1,18 @@
 // What the subcommands of `token` do. A client's token belongs in the cluster, and everything else in the file.
 import { addTokens, listTokens, removeTokens } from '../../client/calls/tokenCalls.js';
 import type { Connection } from '../../client/cluster/connection.js';
+import { kindOf } from '../../client/cluster/errors.js';
 import { ClientError, MetadataClient } from '../../client/index.js';
 import { digestLineOf, problemOfRecord, type TokenLine } from '../../config/tokensFile.js';
 import { digestOfToken, type ListedToken, type TokenList, type TokenRecord } from '../../protocol/tokens.js';
+import { messageOf } from '../../util/errors.js';
 import { commandLine, retyped } from '../shared/advice.js';
-import { isClusterFolder, useFolderCredentials } from '../shared/clusterFolder.js';
+import {
+  adminTokenFor,
+  clusterFileIn,
+  isClusterFolder,
+  useFolderCredentials,
+} from '../shared/clusterFolder.js';
 import { CommandError, EXIT, print, refuseIf, UsageError, warn, withClientOf } from '../shared/command.js';
 import { askForCopies, editLines, generateToken, isClientToken, listedLine, readLines } from './tokenFile.js';
 import { idOf, nameOf, timeText, tokensText } from './tokenTable.js';
@@ -18,7 +25,7 @@ export interface TokenFlags {
 /** The servers' health checks and `init` use these tokens of `setup` before the cluster has a leader. */
 const NEEDED_WITHOUT_LEADER = ['admin', 'monitor'];
 const NOT_YET =
-  'the cluster holds no tokens until its feature level has risen to 7, which surfstore status shows';
+  'the cluster holds no tokens, because it has no data directories or its feature level is still below 7';
 
 /** A cluster that replicates tokens, and those that are valid in it. */
 interface Replicating {
@@ -52,7 +59,7 @@ async function listOf(connection: Connection, hasFile: boolean): Promise<TokenLi
     return await listTokens(connection);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    if (error.code === 'refused' && /\b404\b/.test(error.message)) return undefined;
+    if (kindOf(error) === 'unknownPath') return undefined;
     if (!hasFile || !['noLeader', 'deadline', 'unreachable'].includes(error.code)) throw error;
     throw new CommandError(
       `${error.message}; nothing was changed; start the servers, or use only the file of tokens: ${retyped({ '--file': true })}`,
@@ -72,15 +79,31 @@ export async function addToken(
   if (isClient) refuseIf(problemOfRecord(given));
   await withTokens(config, isClient ? flags : { ...flags, file: true }, async (cluster) => {
     const others = cluster?.tokens ?? readLines(config).map(listedLine);
-    if (cluster === undefined) await appendLine(config, given, token);
-    else await addTokens(cluster.connection, [record]);
+    if (cluster === undefined) {
+      requireKnownLevel(config, given, flags);
+      await appendLine(config, given, token);
+    } else await addTokens(cluster.connection, [record]);
     print(token);
+    if (
+      others.some(({ name, digest }) => name === '*' && digest === undefined) &&
+      given.permissions.includes(':')
+    )
+      warn('the token also has the permissions of the line with *, which token list shows');
     if (given.expires_at !== undefined) warn(`the token expires at ${timeText(given.expires_at)}`);
     for (const old of others.filter(({ name, digest }) => name === given.name && digest !== undefined)) {
-      const removal = commandLine('token remove', [old.name], { '--id': idOf(old), '--file': flags.file });
+      const removal = commandLine('token remove', [old.name], { '--id': idOf(old) });
       warn(`an older token has this name too; once nobody uses it, run: ${removal}`);
     }
   });
+}
+
+/** A server of release 1.0 would refuse the whole file, and could not start. */
+function requireKnownLevel(folder: string, given: Omit<TokenRecord, 'digest'>, flags: TokenFlags): void {
+  if (given.permissions.toLowerCase() !== 'backup' || readLines(folder).some(({ isDigest }) => isDigest))
+    return;
+  const problem = 'a server of release 1.0 refuses a file with the permission backup';
+  if (flags.file === true) warn(problem);
+  else throw new CommandError(`${problem}; use operate, or add --file if no server will run 1.0 again`);
 }
 
 /** Release 1.0 refuses a file with digests, so only a file that has one gets another. */
@@ -116,13 +139,23 @@ export function removeToken(
       );
     const revoked = meant.filter(isClientToken).map(({ digest }) => digest);
     if (cluster !== undefined) await removeTokens(cluster.connection, [...new Set(revoked)]);
-    if (lines.length > 0) await editLines(config, (line, text) => (isMeantLine(line) ? [] : [text]));
-    if (cluster !== undefined && revoked.length === meant.length) return;
+    const isFinal = cluster !== undefined && revoked.length === meant.length;
+    if (lines.length > 0)
+      await editLines(config, (line, text) => (isMeantLine(line) ? [] : [text])).catch((error: unknown) => {
+        if (!isFinal) throw error;
+        warn(`the token is revoked, but its line stays in the file: ${messageOf(error)}`);
+      });
+    const admin = isClusterFolder(config) ? adminTokenFor(clusterFileIn(config)) : undefined;
+    if (admin !== undefined && revoked.includes(digestOfToken(admin)))
+      warn('admin.env holds this token, and commands take it from there: put in a new one that may operate');
+    if (isFinal) return;
     if (cluster !== undefined && lines.length === 0 && !isClusterFolder(config))
       throw new UsageError('only the file of tokens holds this line: give the folder that setup has written');
     askForCopies(config);
     if (cluster === undefined && revoked.length > 0)
-      warn('the cluster has not revoked the token, so an older copy of the file would bring it back');
+      warn(
+        'the cluster has not revoked the token, so it stays valid if the cluster or an older copy of the file has it',
+      );
   });
 }
 

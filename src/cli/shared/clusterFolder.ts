@@ -65,7 +65,7 @@ function chosenToken(): string | undefined {
 }
 
 /** Undefined on a server's machine, which has no admin.env. */
-function adminTokenFor(clusterFile: string): string | undefined {
+export function adminTokenFor(clusterFile: string): string | undefined {
   const servers = dirname(resolve(clusterFile));
   if (basename(servers) !== SERVERS_FOLDER) return undefined;
   try {

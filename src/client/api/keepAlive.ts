@@ -68,7 +68,10 @@ export class KeepAlive {
     clearTimeout(this.expiry);
     this.failure = undefined;
     this.expiry = setTimeout(
-      () => this.end(`is lost: it could not be renewed within ${ttlMs} ms`, this.failure),
+      () => {
+        const reason = this.failure instanceof Error ? ` (${this.failure.message})` : '';
+        this.end(`is lost: it could not be renewed within ${ttlMs} ms${reason}`, this.failure);
+      },
       Math.max(0, ttlMs * USABLE_SHARE - elapsedMs),
     );
     this.renewAfter(ttlMs * RENEWAL_SHARE - elapsedMs);

@@ -22,6 +22,7 @@ const PATTERNS = [
   ['notFound', new RegExp(`^${NOT_FOUND}`)],
   ['storeFull', new RegExp(`^${STORE_FULL}`)],
   ['requestTooLarge', /^HTTP status 413/],
+  ['unknownPath', /^HTTP status 404/],
   ['nothingListening', new RegExp(`; ${NOTHING_LISTENING}`)],
   ['notAllowed', /notAllowed/],
 ] as const;

@@ -6,8 +6,8 @@ import type { ReplicatedLog } from '../service/replicatedLog.js';
 
 /** The pause after a round. So wrong tokens cause at most 50 reads a second, however many there are. */
 const PAUSE_MS = 20;
-/** Longer than most elections. */
-const ROUND_MS = 1_000;
+/** Longer than most elections, and shorter than a health check waits. */
+const ROUND_MS = 800;
 /** Further calls are answered at once, so that wrong tokens do not hold the server's connections. */
 const WAITING_MAX = 256;
 

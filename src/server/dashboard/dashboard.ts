@@ -13,7 +13,7 @@ import { Collector } from './collector.js';
 import type { ElectionLog } from '../../health/electionLog.js';
 import { DataRoutes } from './dataRoutes.js';
 import { FaultActions } from './faultActions.js';
-import { LogTails, shownLog } from './logTails.js';
+import { logFor, LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
 import { PageFiles, replayHeaders, reportHeaders } from './pageFiles.js';
 import { Recorder } from './recorder.js';
@@ -38,7 +38,10 @@ interface DashboardOptions {
   readonly browser: BrowseService;
   readonly clusterName?: string | undefined;
   readonly source: StatusSource;
-  readonly node: Pick<RaftNode<unknown>, 'crash' | 'restore' | 'makeUnreachableFrom' | 'status' | 'logTail'>;
+  readonly node: Pick<
+    RaftNode<unknown>,
+    'crash' | 'restore' | 'makeUnreachableFrom' | 'status' | 'logTail' | 'lastApplied'
+  >;
   readonly metrics: ReadingsSource;
   readonly elections: ElectionLog;
   readonly leaderlessCalls: () => number;
@@ -151,8 +154,9 @@ export class Dashboard implements Route {
   }
 
   /** The tail of this server's log, as JSON, for the dashboards of other servers. */
-  logTailText(): string {
-    return JSON.stringify(shownLog(this.options.node));
+  logTailText(principal: Principal | undefined): string {
+    const { node } = this.options;
+    return JSON.stringify(logFor(principal, shownLog(node), node.lastApplied));
   }
 
   /** To be called when the node's role, leader or lifecycle has changed. */
@@ -205,7 +209,7 @@ export class Dashboard implements Route {
     if (this.data.paths.includes(path)) return this.data.send(call, path, principal);
     // These describe the whole cluster, and some of them contain names.
     if (parts.has(path)) requireLevel({ principal, caller: call }, 'read');
-    if (path === 'logs') return this.sendLogs(call);
+    if (path === 'logs') return this.sendLogs(call, principal);
     if (path === 'chaos') return this.chaos.scenarios().then((scenarios) => sendJson(call, 200, scenarios));
     if (path === 'chaos.html' || path === 'replay.html') return this.sendRun(call, path);
     if (path !== 'events') return this.files.send(call, file);
@@ -215,10 +219,18 @@ export class Dashboard implements Route {
   }
 
   /** The collector fetches the logs, so it runs for this request even if there is no viewer. */
-  private async sendLogs(call: HttpCall): Promise<void> {
-    const logs = this.logs.collect();
+  private async sendLogs(call: HttpCall, principal: Principal): Promise<void> {
+    const { lastApplied } = this.options.node;
+    const collected = this.logs.collect();
     this.collector.start();
-    sendJson(call, 200, await logs);
+    const { atMs, servers } = await collected;
+    sendJson(call, 200, {
+      atMs,
+      servers: servers.map((each) => ({
+        ...each,
+        log: each.log && logFor(principal, each.log, lastApplied),
+      })),
+    });
     this.restIfIdle();
   }
 

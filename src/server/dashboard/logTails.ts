@@ -1,3 +1,4 @@
+import type { Principal } from '../../config/tokensFile.js';
 import type { RaftNode } from '../../driver/raftNode.js';
 import type { Entry } from '../../raft/types.js';
 import { entryLabel } from '../stateMachine/entry/label.js';
@@ -21,6 +22,20 @@ export function shownLog({ status, logTail }: Pick<RaftNode<unknown>, 'status' |
     matches: core.peers.map(({ id, matchIndex }) => ({ id, index: matchIndex })),
     base: { index: logTail.base.index, term: logTail.base.term },
     entries: logTail.entries.map(shownEntry),
+  };
+}
+
+/**
+ * Later entries may follow the revocation of the caller's token, which this server has not applied yet.
+ *
+ * @param applied the last index that was applied when the token was found valid
+ */
+export function logFor(principal: Principal | undefined, log: ShownLog, applied: number): ShownLog {
+  if (principal?.digest === undefined) return log;
+  const isLater = (at: number): boolean => log.base.index + 1 + at > applied;
+  return {
+    ...log,
+    entries: log.entries.map((entry, at) => (isLater(at) ? { ...entry, label: '…' } : entry)),
   };
 }
 

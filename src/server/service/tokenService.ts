@@ -36,6 +36,8 @@ interface TokenReport {
 export interface TokenParts {
   readonly file: { readonly current: Tokens };
   readonly uses: TokenUses;
+  /** False without a data directory: a restart of all servers would then undo each revocation. */
+  readonly isDurable: boolean;
   /** Fetches a peer's {@link TokenService.reportText}. */
   readonly reportOf: (peer: NodeId) => Promise<string>;
 }
@@ -105,6 +107,7 @@ export class TokenService {
     }
     return {
       replicated:
+        this.parts?.isDurable !== false &&
         state.level.current >= (definitionOf({ type: 'revokeTokens', digests: [] }).needsLevel ?? 0),
       tokens: Array.from(listed, ([credential, token]) => {
         const atMs = lastUses.get(credential);

@@ -1,3 +1,4 @@
+import type { Principal } from '../../../config/tokensFile.js';
 import { toByteString } from '../../../util/bytes/byteStrings.js';
 import type { ReplicatedLog } from '../../service/replicatedLog.js';
 import type { Services } from '../../service/services.js';
@@ -19,7 +20,7 @@ type PeerReplica = Pick<Replica, 'node' | 'receiver'>;
 /** The JSON that this server provides to the dashboards of other servers. */
 interface OwnDashboard {
   sampleText(checksRestart: boolean, withHistory: boolean): Promise<string>;
-  logTailText(): string;
+  logTailText(principal: Principal | undefined): string;
 }
 
 interface Peers {
@@ -68,7 +69,7 @@ function reportMethods(
       'string',
       'Term, vote, commit index and the newest entries of this server as JSON, each entry as a short label, for the ' +
         'dashboards of other servers. Answers when crashed too.',
-      () => dashboard.logTailText(),
+      (_arguments, { principal }) => dashboard.logTailText(principal),
     ),
     method(
       'surfstore.reached',

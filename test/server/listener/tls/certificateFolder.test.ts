@@ -115,6 +115,12 @@ describe('making certificates', () => {
     expect((await errorOf(() => later.renew([], 1))).message).to.match(/the authority expired .* --new-ca/);
   });
 
+  it('refuses an authority that was made with the clock ahead', async () => {
+    const early = await TestFolder.filled([], Date.now() + 3 * DAY_MS);
+    const { message } = await errorOf(() => new CertificateFolder(early.path, early.caKey).renew([], 1));
+    expect(message).to.match(/valid only from .* --new-ca/);
+  });
+
   it('makes certificates of servers and clients that last as long as their authority', async () => {
     const folder = TestFolder.empty();
     for (const issued of [await folder.create([]), await folder.issueClient('kube', `${folder.path}-kube`)])
