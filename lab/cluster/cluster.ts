@@ -170,11 +170,7 @@ export class Cluster extends LocalCluster<Program | InProcessServer> {
     const name = isRouted && this.options.isNamed !== false ? ['--cluster-name', 'routed'] : [];
     const hasMode =
       this.options.durable === true || flags.some((flag) => /^--(?:data-dir|in-memory)/.test(flag));
-    // Another release may not know the flag, and does not need it.
-    const needsMode =
-      !hasMode &&
-      this.main === undefined &&
-      flags.some((flag) => /^--(?:etcd|tokens|tls|blocks)\b/.test(flag));
+    const needsMode = !hasMode && flags.some((flag) => /^--(?:etcd|tokens|tls|blocks)\b/.test(flag));
     const mode = needsMode ? ['--in-memory'] : [];
     return this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [
       ...flags,
