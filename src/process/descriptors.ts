@@ -52,7 +52,8 @@ export function sharesOf(limit: number, peers: number): DescriptorShares {
   };
 }
 
-function limitsOfLinux(): string | undefined {
+/** The text of `/proc/self/limits`. */
+export function limitsOfLinux(): string | undefined {
   try {
     return readFileSync('/proc/self/limits', 'utf8');
   } catch {

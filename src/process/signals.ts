@@ -52,13 +52,21 @@ function exitUnlessHandled(signal: NodeJS.Signals): void {
 }
 
 /** Calls the listener for each request to stop this process. @returns a function that removes the listener */
-export function onStopSignal(listener: (signal: NodeJS.Signals) => void): () => void {
+export function onStopSignal(
+  listener: (signal: NodeJS.Signals) => void,
+  signals: readonly NodeJS.Signals[] = STOP_SIGNALS,
+): () => void {
   let lastAt = -Infinity;
   const onSignal = (signal: NodeJS.Signals): void => {
     if (isIgnored(signal) || performance.now() - lastAt < DUPLICATE_MS) return;
     lastAt = performance.now();
     listener(signal);
   };
-  for (const signal of STOP_SIGNALS) process.on(signal, onSignal);
-  return () => STOP_SIGNALS.forEach((signal) => process.off(signal, onSignal));
+  for (const signal of signals) process.on(signal, onSignal);
+  return () => signals.forEach((signal) => process.off(signal, onSignal));
+}
+
+/** For signals that are forwarded. They may mean different things to their receiver, so only equal ones are duplicates. */
+export function onEachStopSignal(listener: (signal: NodeJS.Signals) => void): void {
+  for (const signal of STOP_SIGNALS) onStopSignal(listener, [signal]);
 }

@@ -83,7 +83,7 @@ describe('surfstore lock', function () {
     const holder = surfstore(argsOf(`sh -c '${child}'; :`));
     await holder.firstLine();
     holder.signal('SIGTERM');
-    expect(await holder.closed).to.equal(143);
+    expect(await holder.closed).to.equal('SIGTERM');
     expect(holder.stdout).to.include(`${hostname()} ${holder.pid}`);
   });
 

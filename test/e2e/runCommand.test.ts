@@ -9,7 +9,7 @@ import {
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
 import { callSurfstore } from '../../lab/cluster/inProcess.js';
-import { endProgramsWithTheirTest, type Program, surfstore } from '../../lab/cluster/program.js';
+import { endProgramsWithTheirTest, Program, surfstore, surfstoreCommand } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient, type Step } from '../../src/client/index.js';
@@ -80,7 +80,7 @@ describe('programs that get keys', () => {
     });
 
     it('keeps the letter case, and sets the variables that are allowed', async () => {
-      await set({ 'app/db/Host': 'db1', 'app/TAKEN': 'now', 'app/ENV': 'prod' });
+      await set({ 'app/db/Host': 'db1', 'app/TAKEN': 'now', 'app/EDITOR': 'ed' });
       const env = await environment(
         cluster.configFile,
         'app/',
@@ -88,17 +88,81 @@ describe('programs that get keys', () => {
         '--allow',
         'TAKEN',
         '--allow',
-        'ENV',
+        'EDITOR',
       );
-      expect(env).to.include({ db_Host: 'db1', TAKEN: 'now', ENV: 'prod' });
+      expect(env).to.include({ db_Host: 'db1', TAKEN: 'now', EDITOR: 'ed' });
+    });
+
+    it('accepts harmless variables, a value that is set already, and a prefix without overrides', async () => {
+      await set({
+        'app/a/taken': 'overridden',
+        'app/b/taken': '',
+        'app/b/pythonunbuffered': '1',
+        'app/b/env': 'production',
+      });
+      const program = start('run', 'app/a/', 'app/b/', 'app/c/', '--', 'printenv', 'PYTHONUNBUFFERED', 'ENV');
+      expect(await program.output()).to.equal('1\nproduction');
+      expect(program.stderr).to.equal('surfstore: no key that begins with "app/c/" gives a variable\n');
+    });
+
+    it('skips the keys with invalid names after the flag that it recommends', async () => {
+      await set({ 'app/2fa/issuer': 'shop', 'app/a': '1' });
+      const refused = start('run', 'app/', '--', 'true');
+      expect(await refused.closed).to.equal(2);
+      const flag = /add (--\S+)/.exec(refused.stderr)?.[1] ?? expect.fail(refused.stderr);
+      expect(await environment('app/', flag))
+        .to.include({ A: '1' })
+        .and.not.have.property('2FA_ISSUER');
+    });
+
+    it('follows an override that expires, and restarts for no registration, lock or heartbeat', async () => {
+      await set({ 'app/common/db/host': 'production', 'app/trial/a': '1' });
+      const override = 'app/trial/db/host';
+      await client.transact([{ key: override, value: 'trial', ttl_ms: 3_600_000 }]);
+      const args = ['run', 'app/common/', 'app/trial/', '--restart', ...QUICK, '--'];
+      const program = start(...args, 'sh', '-c', 'echo $DB_HOST; exec sleep 600');
+      expect(await program.firstLine(LONG_TIMEOUT_MS)).to.equal('trial');
+      const lease = await client.lease(3_600_000);
+      const lock = await client.lock('app/trial/lock', { ttlMs: 3_600_000 });
+      await client.transact([
+        { key: 'app/trial/10.0.0.7', value: 'up', lease: lease.id },
+        { key: 'app/trial/beat', value: '1', ttl_ms: 3_600_000 },
+        { key: override, value: 'leased', lease: lease.id },
+      ]);
+      await printed(program, 'leased');
+      await lock.release();
+      await lease.revoke();
+      await printed(program, 'production');
+      expect(program.stderr).to.equal(
+        'surfstore: restarting the command after a change of DB_HOST\n'.repeat(2),
+      );
+    });
+
+    it('keeps the command running if its next environment exceeds what a small stack permits', async function () {
+      if (process.platform !== 'linux') this.skip();
+      await set({ 'app/a': '1' });
+      const args = ['run', 'app/', '--restart', ...QUICK, '--', 'sh', '-c', 'echo $A; exec sleep 600'];
+      const withSmallStack = ['sh', '-c', 'ulimit -s 4096; exec "$@"', 'sh'];
+      const program = new Program([...withSmallStack, ...surfstoreCommand, ...args], options());
+      await printed(program, '1');
+      await set(
+        Object.fromEntries(Array.from({ length: 9 }, (_, at) => [`app/b${at}`, 'x'.repeat(120_000)])),
+      );
+      await warned(program, '\n');
+      expect(program.stderr).to.include('keeps its variables').and.include('stack size');
+      await client.transact([
+        { key: 'app/b0', delete: true },
+        { key: 'app/a', value: '2' },
+      ]);
+      await printed(program, '2');
     });
 
     const secret = (key: string): Step => ({ key: `app/${key}`, value: 'hunter2' });
     const large = (key: string, size: number): Step => ({ key: `app/${key}`, value: 'x'.repeat(size) });
     for (const { title, steps = [secret('a')], args = ['app/', '--', 'true'], message } of [
       {
-        title: 'a prefix without keys',
-        args: ['app/', 'app/typo/', '--', 'true'],
+        title: 'prefixes of which none has keys',
+        args: ['app/none/', 'app/typo/', '--', 'true'],
         message: 'begins with "app/typo/"',
       },
       { title: 'the empty prefix', args: ['', '--', 'true'], message: 'the prefix is empty' },
@@ -108,7 +172,7 @@ describe('programs that get keys', () => {
       { title: 'two keys for one variable', steps: [secret('a/b'), secret('a-b')], message: 'both give A_B' },
       { title: 'a variable that is set', steps: [secret('taken')], message: '--allow TAKEN' },
       { title: 'a token', steps: [secret('surfstore/token')], message: '--allow SURFSTORE_TOKEN' },
-      ...['path', 'ld/preload', 'dyld_x', 'node/options', 'bash_env', 'env', 'pythonpath'].map((key) => ({
+      ...['path', 'ld/preload', 'dyld_x', 'node/options', 'bash_env', 'pythonpath'].map((key) => ({
         title: `the key ${key}`,
         steps: [secret(key)],
         message: 'load code',
@@ -246,7 +310,7 @@ describe('programs that get keys', () => {
       await wait('the key after the end of its lease', isBack);
       expect([program.hasEnded, program.stdout]).to.deep.equal([false, 'up\n']);
       program.signal('SIGTERM');
-      expect(await program.closed).to.equal(143);
+      expect(await program.closed).to.equal('SIGTERM');
       expect(await recordOf('services/a')).to.have.property('removed');
     });
 

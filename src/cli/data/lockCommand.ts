@@ -5,7 +5,7 @@ import { RecordCalls } from '../../client/api/recordCalls.js';
 import { type KeyRecord, type Lock, MetadataClient } from '../../client/index.js';
 import { isTimeout } from '../../client/cluster/errors.js';
 import { shown } from '../../config/savedText.js';
-import { onStopSignal } from '../../process/signals.js';
+import { onEachStopSignal } from '../../process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import {
   CommandError,
@@ -17,7 +17,7 @@ import {
   writeCommand,
 } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
-import { ChildCommand, exitBy } from './child/childCommand.js';
+import { ChildCommand, exitAs } from './child/childCommand.js';
 
 /** After a stop signal, the release of the lock may take this much longer. */
 const RELEASE_MS = 1_000;
@@ -73,7 +73,7 @@ async function runLocked(
   const waiting = new AbortController();
   const { signal } = waiting;
   let onSignal = (name: NodeJS.Signals): void => waiting.abort(name);
-  onStopSignal((name) => onSignal(name));
+  onEachStopSignal((name) => onSignal(name));
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
   const value = given ?? `${hostname()} ${process.pid}`;
   const attempt = (deadlineMs: number | undefined): Promise<Lock> =>
@@ -90,14 +90,13 @@ async function runLocked(
     lock = await acquire(attempt, key, wait);
   } catch (error) {
     if (!signal.aborted) throw error;
-    exitBy(signal.reason as NodeJS.Signals);
+    exitAs(signal.reason as NodeJS.Signals);
     return;
   }
   try {
     onSignal = (name) => command.stop(name);
     const env = { ...process.env, SURFSTORE_REVISION: String(lock.revision) };
-    process.exitCode = await command.run({ env, lost: lock.signal });
-    if (command.wasInterrupted) exitBy('SIGINT');
+    exitAs(await command.run({ env, lost: lock.signal }));
   } finally {
     onSignal = () => void setTimeout(() => client.close(), RELEASE_MS).unref();
     if (!lock.signal.aborted) await lock.release().catch(warnOfRelease);

@@ -1,8 +1,8 @@
+import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import { followPages } from '../../client/api/feed.js';
 import type { KeyRecord, MetadataClient, OperationOptions } from '../../client/index.js';
-import { liveRecord } from '../../protocol/records.js';
 import { contentOf } from '../../revert/plan.js';
 import { parseDuration } from '../shared/duration.js';
 
@@ -15,6 +15,9 @@ export interface PrefixKeys {
   readonly prefix: string;
   readonly keys: ReadonlyMap<string, KeyRecord>;
 }
+
+/** Picks the keys that matter to a command. */
+type Selection = (prefixes: readonly PrefixKeys[]) => readonly PrefixKeys[];
 
 interface Feed extends PrefixKeys {
   readonly keys: Map<string, KeyRecord>;
@@ -30,50 +33,59 @@ export function settleOption(): Option {
 /** A copy of the keys under some prefixes. Whenever one of its methods has succeeded, all keys are of one revision. */
 export class KeyCopy {
   private readonly feeds: readonly Feed[];
-  /** Counts the changes of the copy. A write of the same value is none. */
-  private changes = 0;
-  private reportedChanges = 0;
+  private reportedContent = '';
 
   private constructor(
     private readonly client: MetadataClient,
     prefixes: readonly string[],
-    private readonly includes: (record: KeyRecord) => boolean,
+    private readonly select: Selection,
   ) {
     this.feeds = prefixes.map((prefix) => ({ prefix, keys: new Map() }));
   }
 
-  /** @param includes selects the keys of the copy @throws ClientError, also if the cluster is down */
+  /** @throws ClientError, also if the cluster is down */
   static async read(
     client: MetadataClient,
     prefixes: readonly string[],
-    includes: (record: KeyRecord) => boolean = () => true,
+    select: Selection,
   ): Promise<KeyCopy> {
-    const copy = new KeyCopy(client, prefixes, includes);
+    const copy = new KeyCopy(client, prefixes, select);
     await copy.update({});
-    copy.reportedChanges = copy.changes;
+    copy.reportedContent = copy.content();
     return copy;
   }
 
   get prefixes(): readonly PrefixKeys[] {
-    return this.feeds;
+    return this.select(this.feeds);
   }
 
-  /** Waits, also through outages, until the copy has changed and the changes have paused. It may be called after an error. */
+  /** Waits, also through outages, until the selected keys have changed and the changes have paused. It may be called after an error. */
   async awaitBurst(settleMs: number, signal: AbortSignal): Promise<void> {
     const limits = { deadlineMs: Infinity, signal };
-    while (this.changes === this.reportedChanges) {
+    let content = this.content();
+    while (content === this.reportedContent) {
       await this.awaitWrite(signal);
       await this.update(limits);
-      // Writes that leave the copy as it is may be frequent.
-      if (this.changes === this.reportedChanges) await sleep(settleMs, undefined, { signal });
+      content = this.content();
+      // Writes that change nothing of the selection may be frequent.
+      if (content === this.reportedContent) await sleep(settleMs, undefined, { signal });
     }
     for (let settlings = 0; settlings < BURST_SETTLINGS_MAX; settlings += 1) {
-      const before = this.changes;
+      const before = content;
       await sleep(settleMs, undefined, { signal });
       await this.update(limits);
-      if (this.changes === before) break;
+      content = this.content();
+      if (content === before) break;
     }
-    this.reportedChanges = this.changes;
+    this.reportedContent = content;
+  }
+
+  /** A digest of the selected keys. A write of the same value does not change it. */
+  private content(): string {
+    const hash = createHash('sha256');
+    for (const { keys } of this.prefixes)
+      for (const [name, record] of keys) hash.update(JSON.stringify([name, contentOf(record)]));
+    return hash.digest('hex');
   }
 
   /**
@@ -98,21 +110,14 @@ export class KeyCopy {
     let wasWritten = false;
     for await (const { records, cursor, isReset, more } of pages) {
       if (isReset) keys.clear();
-      if (isReset) this.changes += 1;
       for (const record of records)
-        this.apply(keys, record.name, liveRecord(record) as KeyRecord | undefined);
+        if ('removed' in record) keys.delete(record.name);
+        else keys.set(record.name, record);
       feed.cursor = cursor;
       wasWritten ||= isReset || records.length > 0;
       if (!more) break;
     }
     return wasWritten;
-  }
-
-  private apply(keys: Feed['keys'], name: string, record: KeyRecord | undefined): void {
-    const included = record !== undefined && this.includes(record) ? record : undefined;
-    if (contentOf(included) !== contentOf(keys.get(name))) this.changes += 1;
-    if (included === undefined) keys.delete(name);
-    else keys.set(name, included);
   }
 
   private async awaitWrite(outer: AbortSignal): Promise<void> {

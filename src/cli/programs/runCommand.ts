@@ -1,12 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { MetadataClient } from '../../client/index.js';
-import { onStopSignal } from '../../process/signals.js';
+import { onEachStopSignal } from '../../process/signals.js';
 import { separatorProblem } from '../../protocol/prefixes.js';
-import { expires } from '../../revert/plan.js';
 import { messageOf } from '../../util/errors.js';
 import { listedBriefly } from '../../util/format.js';
-import { ChildCommand, exitBy } from '../data/child/childCommand.js';
+import { ChildCommand, type Ending, exitAs } from '../data/child/childCommand.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
 import {
   clientCommand,
@@ -23,8 +22,10 @@ import { acceptProgram } from '../surfstoreCommand.js';
 import { KeyCopy, settleOption } from './keyCopy.js';
 import { type RegisteredKey, Registration } from './registration.js';
 import {
+  absenceOf,
   changedNames,
   environmentWith,
+  settingsOf,
   type VariableRules,
   type Variables,
   variablesOf,
@@ -56,6 +57,10 @@ export function runProgramCommand(program: Command): void {
       '--allow <name>',
       'let a key set this variable, although it is already set or makes programs load code; repeatable',
       (name, earlier: string[] | undefined) => [...(earlier ?? []), ...name.split(',')],
+    )
+    .option(
+      '--skip-invalid-names',
+      'leave out the keys that give no valid variable name, such as app/2fa/issuer',
     )
     .option('--restart', 'stop the command and start it again after its variables have changed')
     .addOption(settleOption())
@@ -102,28 +107,31 @@ class Supervisor {
   private isStopping = false;
 
   constructor(
-    words: readonly string[],
+    private readonly words: readonly string[],
     private readonly flags: Flags,
   ) {
-    // Many programs reload on SIGHUP, and go on.
-    this.command = new ChildCommand(words, (signal) => (this.isStopping ||= signal !== 'SIGHUP'));
+    this.command = new ChildCommand(words, () => (this.isStopping = true));
   }
 
   async run(client: MetadataClient, prefixes: readonly string[]): Promise<void> {
     const { command, flags } = this;
-    const copy = await KeyCopy.read(client, prefixes, (record) => !expires(record));
-    this.variables = variablesOf(copy.prefixes, flags);
+    const copy = await KeyCopy.read(client, prefixes, (all) => settingsOf(all, flags));
+    this.variables = variablesOf(copy.prefixes, flags, this.words);
+    // An environment may have no overrides, but its prefix may also be mistyped.
+    for (const { prefix, keys } of copy.prefixes) if (keys.size === 0) warn(absenceOf(prefix));
     const registrations = (flags.register ?? []).map((entry) => new Registration(client, entry, flags.ttl));
     const ended = new AbortController();
     try {
       for (const registration of registrations) await registration.begin();
       if (flags.restart === true) void this.restartOnChanges(copy, ended.signal);
-      onStopSignal((name) => command.stop(name));
+      // Many programs reload on SIGHUP, and go on.
+      onEachStopSignal((name) => (name === 'SIGHUP' ? command.forward(name) : command.stop(name)));
+      let ending: Ending;
       do {
         this.isRestarting = false;
-        process.exitCode = await command.run({ env: environmentWith(this.variables) });
+        ending = await command.run({ env: environmentWith(this.variables) });
       } while (this.mustStartAgain());
-      if (command.wasInterrupted) exitBy('SIGINT');
+      exitAs(ending);
     } finally {
       ended.abort();
       await Promise.all(registrations.map((registration) => registration.end()));
@@ -139,7 +147,7 @@ class Supervisor {
       try {
         await copy.awaitBurst(this.flags.settle, ended);
         reported = undefined;
-        this.restartWith(variablesOf(copy.prefixes, this.flags));
+        this.restartWith(variablesOf(copy.prefixes, this.flags, this.words));
       } catch (error) {
         if (ended.aborted) return;
         if (messageOf(error) !== reported) warn(`the command keeps its variables: ${messageOf(error)}`);

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { MetadataClient } from '../../client/index.js';
-import { onStopSignal } from '../../process/signals.js';
+import { onEachStopSignal } from '../../process/signals.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { siblingProblem } from '../../protocol/prefixes.js';
-import { ChildCommand, exitBy } from '../data/child/childCommand.js';
+import { ChildCommand, shellCodeOf, exitAs } from '../data/child/childCommand.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
 import {
   clientCommand,
@@ -14,7 +14,7 @@ import {
   warn,
 } from '../shared/command.js';
 import { acceptProgram } from '../surfstoreCommand.js';
-import { KeyCopy, settleOption } from './keyCopy.js';
+import { KeyCopy, type PrefixKeys, settleOption } from './keyCopy.js';
 import { environmentWith } from './variables.js';
 
 interface Flags {
@@ -79,15 +79,17 @@ async function runOnChanges(
   const stopping = new AbortController();
   const { signal } = stopping;
   const command = new ChildCommand(words, (name) => stopping.abort(name));
-  const copy = await KeyCopy.read(client, [prefix], ({ name }) => binaryNames || name.isWellFormed());
-  onStopSignal((name) => command.stop(name));
+  const copy = await KeyCopy.read(client, [prefix], (all) =>
+    binaryNames ? all : all.map(withoutBinaryNames),
+  );
+  onEachStopSignal((name) => command.stop(name));
   /** The input of the last run, if that has succeeded. */
   let applied: string | undefined;
   try {
     for (let isFirst = true; ; isFirst = false) {
       for (const { keys } of copy.prefixes) refuseIf(siblingProblem(prefix, keys.keys()));
       const input = jsonOf(copy);
-      const code = input === applied ? 0 : await command.run({ env: environmentWith(), input });
+      const code = input === applied ? 0 : shellCodeOf(await command.run({ env: environmentWith(), input }));
       signal.throwIfAborted();
       applied = code === 0 ? input : undefined;
       if (code !== 0 && isFirst)
@@ -98,8 +100,12 @@ async function runOnChanges(
     }
   } catch (error) {
     if (!signal.aborted) throw error;
-    exitBy(signal.reason as NodeJS.Signals);
+    exitAs(signal.reason as NodeJS.Signals);
   }
+}
+
+function withoutBinaryNames({ prefix, keys }: PrefixKeys): PrefixKeys {
+  return { prefix, keys: new Map([...keys].filter(([name]) => name.isWellFormed())) };
 }
 
 /** The keys in order, so that equal states give equal text. */

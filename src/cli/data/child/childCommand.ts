@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { commandWatchdogProgram } from '../../../config/builtFiles.js';
 import { exitCodeOf } from '../../../process/signals.js';
-import { messageOf } from '../../../util/errors.js';
+import { codeOf, messageOf } from '../../../util/errors.js';
 import { CommandError, EXIT, warn, UsageError } from '../../shared/command.js';
 import { nowMs } from './clock.js';
 import { CommandProcesses, statusOf, type CommandScope } from './commandProcesses.js';
@@ -20,6 +20,19 @@ const KILL_MARGIN_MS = 100;
 /** The watchdog acts this much later, so that this process knows why the command has ended. */
 const WATCHDOG_DELAY_MS = 10;
 const POLL_MS = 50;
+/** The exit codes of a shell that cannot start a command. */
+const NOT_STARTED = { missing: 127, notExecutable: 126 } as const;
+/** A core of this process would hold its token, and could replace the core of the command. */
+const DUMPING_CORE = /^SIG(?:QUIT|ILL|TRAP|ABRT|IOT|BUS|FPE|SEGV|XCPU|XFSZ|SYS)$/;
+
+/** The exit code of a process, or the signal that has killed it. */
+export type Ending = number | NodeJS.Signals;
+
+interface SentSignal {
+  readonly signal: NodeJS.Signals;
+  /** Whether it went to a job that the command belongs to. */
+  readonly isOfJob: Promise<boolean>;
+}
 
 interface Launch {
   readonly env: NodeJS.ProcessEnv;
@@ -33,16 +46,19 @@ interface Launch {
  * The command of `lock`, `run` or `watch`, which does not outlive this process. With a terminal it belongs to the same job
  * as this process, as under `flock`, because Node can give it a process group only with a session that has no terminal.
  * Otherwise it is detached. It may be run again once it has ended.
+ *
+ * A signal goes only to the command, because a server stops or reloads its workers in its own way. After a stop, the
+ * children that it leaves behind get the signal too.
  */
 export class ChildCommand {
-  /** Whether Ctrl-C has ended the command. */
-  wasInterrupted = false;
   private killAtMs = Infinity;
   private scope: CommandScope | undefined;
   private processes: CommandProcesses | undefined;
   private watchdog: ChildProcess | undefined;
   private probe: JobProbe | undefined;
-  private lastStop: { readonly signal: NodeJS.Signals; readonly isOfJob: Promise<boolean> } | undefined;
+  private hasExited = false;
+  private lastSignal: SentSignal | undefined;
+  private lastStop: SentSignal | undefined;
   private killTimer: NodeJS.Timeout | undefined;
 
   /** @param onStop learns of each request to stop @throws CommandError */
@@ -59,37 +75,50 @@ export class ChildCommand {
     this.instructWatchdog();
   }
 
+  /** Forwards a signal, which counts as a stop only if it kills the command. */
+  forward(signal: NodeJS.Signals): void {
+    const received = this.probe?.hasReceived(signal) ?? Promise.resolve(false);
+    const isOfJob = received.then((sparesJob) => {
+      if (this.hasExited) this.processes?.signal(signal, sparesJob);
+      else this.processes?.signalCommand(signal, sparesJob);
+      return sparesJob;
+    });
+    this.lastSignal = { signal, isOfJob };
+  }
+
   /** Forwards a request to stop. */
   stop(signal: NodeJS.Signals): void {
-    this.lastStop = { signal, isOfJob: this.forward(signal) };
+    this.forward(signal);
+    this.lastStop = this.lastSignal;
     this.onStop?.(signal);
   }
 
-  /** Sends SIGTERM to the command and its children, and SIGKILL to those that are left after this time. */
+  /** Stops the command with SIGTERM, and sends SIGKILL to all its processes that are left after this time. */
   terminate(graceMs: number): void {
     if (this.killTimer !== undefined) return;
-    this.processes?.signal('SIGTERM');
-    this.killTimer = setTimeout(() => this.processes?.kill(), graceMs).unref();
+    if (!this.hasExited) this.processes?.signalCommand('SIGTERM');
+    this.lastStop = { signal: 'SIGTERM', isOfJob: Promise.resolve(false) };
+    this.killAfter(graceMs);
   }
 
-  /**
-   * @returns the exit code, as a shell would report it
-   * @throws CommandError if the command cannot be started, or the lock is lost while it runs
-   */
-  async run(launch: Launch): Promise<number> {
+  /** @throws CommandError if the command cannot be started, or the lock is lost while it runs */
+  async run(launch: Launch): Promise<Ending> {
     const { lost = new AbortController().signal } = launch;
-    lost.addEventListener('abort', () =>
-      this.terminate(Math.max(0, Math.min(GRACE_MS, this.killAtMs - nowMs()))),
-    );
+    lost.addEventListener('abort', () => {
+      this.processes?.signal('SIGTERM');
+      this.killAfter(Math.max(0, Math.min(GRACE_MS, this.killAtMs - nowMs())));
+    });
+    this.hasExited = false;
+    this.lastSignal = undefined;
+    this.lastStop = undefined;
     try {
-      const [code, signal] = await this.start(launch).catch((error: unknown) => {
-        throw new UsageError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`);
+      const ending = await this.start(launch).catch((error: unknown) => {
+        const code = codeOf(error) === 'ENOENT' ? NOT_STARTED.missing : NOT_STARTED.notExecutable;
+        throw new CommandError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`, code);
       });
-      this.wasInterrupted = (await this.lastStop?.isOfJob) === true && signal === 'SIGINT';
-      const request = this.killTimer === undefined ? this.lastStop?.signal : 'SIGTERM';
-      if (request !== undefined) await this.awaitChildren(request, lost);
-      if (!lost.aborted && nowMs() < this.killAtMs)
-        return signal === null ? (code ?? EXIT.failure) : exitCodeOf(signal);
+      this.hasExited = true;
+      await this.stopChildren(ending, lost);
+      if (!lost.aborted && nowMs() < this.killAtMs) return ending;
       this.processes?.kill();
       const reason = lost.aborted ? messageOf(lost.reason) : 'the lock is lost: it was not renewed in time';
       throw new CommandError(`${reason}; the command was ended`);
@@ -98,7 +127,6 @@ export class ChildCommand {
       this.probe?.close();
       clearTimeout(this.killTimer);
       this.killTimer = undefined;
-      this.lastStop = undefined;
       this.processes = undefined;
       this.watchdog = undefined;
       this.probe = undefined;
@@ -106,7 +134,7 @@ export class ChildCommand {
   }
 
   /** Resolves when the command exits. */
-  private async start({ env: given, input }: Launch): Promise<[number | null, NodeJS.Signals | null]> {
+  private async start({ env: given, input }: Launch): Promise<Ending> {
     const thisProcess = statusOf(process.pid);
     const isDetached = !isatty(0) && thisProcess?.hasTerminal !== true;
     if (this.scope === undefined) this.handleSignals(isDetached);
@@ -132,12 +160,14 @@ export class ChildCommand {
       this.processes = new CommandProcesses(this.scope);
       this.instructWatchdog();
     }
-    return (await once(child, 'exit')) as [number | null, NodeJS.Signals | null];
+    await once(child, 'exit');
+    return child.signalCode ?? child.exitCode ?? EXIT.failure;
   }
 
   private handleSignals(isDetached: boolean): void {
     process.on('SIGQUIT', () => this.stop('SIGQUIT'));
-    for (const signal of ['SIGUSR1', 'SIGUSR2'] as const) process.on(signal, () => void this.forward(signal));
+    for (const signal of ['SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const)
+      process.on(signal, () => this.forward(signal));
     if (isDetached) process.once('SIGTSTP', this.suspend);
   }
 
@@ -147,20 +177,20 @@ export class ChildCommand {
     this.watchdog?.stdin?.write(`${JSON.stringify(order)}\n`);
   }
 
-  /** Resolves to whether the signal went to a job that the command belongs to. */
-  private async forward(signal: NodeJS.Signals): Promise<boolean> {
-    const isOfJob = (await this.probe?.hasReceived(signal)) ?? false;
-    this.processes?.signal(signal, isOfJob);
-    return isOfJob;
+  private killAfter(graceMs: number): void {
+    this.killTimer = setTimeout(() => this.processes?.kill(), graceMs).unref();
   }
 
-  /** A shell dies of a signal at once, while its children may still be finishing their work. */
-  private async awaitChildren(signal: NodeJS.Signals, lost: AbortSignal): Promise<void> {
+  /** After a stop, passes its signal to the children and waits for them: a shell dies at once, and leaves them running. */
+  private async stopChildren(ending: Ending, lost: AbortSignal): Promise<void> {
+    const stop = this.lastStop ?? (this.lastSignal?.signal === ending ? this.lastSignal : undefined);
+    if (stop === undefined) return;
+    this.processes?.signal(stop.signal, await stop.isOfJob);
     for (let polls = 0; !lost.aborted && this.processes?.areRunning === true; polls += 1) {
       if (polls === GRACE_MS / POLL_MS) {
         warn('the command has ended; waiting until its children have ended too');
-        // A shell makes its background processes ignore these two.
-        if (signal === 'SIGINT' || signal === 'SIGQUIT') this.processes.signal('SIGTERM');
+        // The background processes of a shell ignore SIGINT and SIGQUIT, and a server reloads on other signals.
+        if (stop.signal !== 'SIGTERM') this.processes.signal('SIGTERM');
       }
       await sleep(POLL_MS);
     }
@@ -176,12 +206,22 @@ export class ChildCommand {
   };
 }
 
-/** Ends this process by the signal, once its work is done. A shell leaves a loop only then, not for an exit code. */
-export function exitBy(signal: NodeJS.Signals): void {
-  process.exitCode = exitCodeOf(signal);
+/** The exit code that a shell reports. */
+export function shellCodeOf(ending: Ending): number {
+  return typeof ending === 'number' ? ending : exitCodeOf(ending);
+}
+
+/**
+ * Ends this process in that way, once its work is done. An exit code cannot stand for a signal: a shell leaves a loop
+ * only for SIGINT itself, and systemd takes SIGTERM for a clean stop, but 143 for a failure.
+ */
+export function exitAs(ending: Ending): void {
+  process.exitCode = shellCodeOf(ending);
+  if (typeof ending === 'number' || DUMPING_CORE.test(ending)) return;
   process.once('exit', () => {
-    process.removeAllListeners(signal);
-    process.kill(process.pid, signal);
+    // Removing the last listener restores the default action, also of SIGPIPE, which Node ignores.
+    if (ending !== 'SIGKILL') process.on(ending, () => undefined).removeAllListeners(ending);
+    process.kill(process.pid, ending);
   });
 }
 

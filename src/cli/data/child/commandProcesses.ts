@@ -29,7 +29,8 @@ export function statusOf(pid: number): ProcessStatus | undefined {
   const text = readProc(pid, 'stat');
   // The fields after the name, which may contain anything; see proc_pid_stat(5).
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
-  if (text === '' || fields[0] === 'Z') return undefined;
+  // The state is that of the first thread. The others keep the files and ports open until they have ended too.
+  if (text === '' || (fields[0] === 'Z' && Number(fields[17]) <= 1)) return undefined;
   const [, parent = 0, group = 0, session = 0, terminal = 0] = fields.map(Number);
   return { pid, parent, group, session, hasTerminal: terminal !== 0, identity: `${pid} ${fields[19] ?? ''}` };
 }
@@ -44,6 +45,14 @@ export class CommandProcesses {
 
   get areRunning(): boolean {
     return this.scope.session === undefined ? send(this.root, 0) : this.list().length > 0;
+  }
+
+  /** Signals only the command, which must not have exited. @param sparesJob as in {@link signal} */
+  signalCommand(signal: NodeJS.Signals, sparesJob = false): void {
+    const { pid } = this.scope;
+    // The listing also notes the children while their ancestry still shows them.
+    const command = this.list().find((member) => member.pid === pid);
+    if (!sparesJob || command?.group !== statusOf(process.pid)?.group) send(pid, signal);
   }
 
   /** @param sparesJob leaves out the process group of `surfstore`, which has received the signal already */
