@@ -1838,7 +1838,7 @@ components:
         steps:
           type: array
           minItems: 1
-          maxItems: 1000
+          maxItems: 10000
           items:
             $ref: '#/components/schemas/Step'
         epoch:

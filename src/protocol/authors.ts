@@ -83,6 +83,13 @@ export function filterText({ by, byKind, byNote }: AuthorFilter): string {
 }
 
 export const REVERT_NOTE = 'revert to ';
+export const IMPORT_NOTE = 'kv import';
+export const UNDELETE_NOTE = 'undelete';
+
+/** Whether a client has chosen the note. One that our commands send by default does not name a commit. */
+export function isChosenNote(note: string): boolean {
+  return note !== IMPORT_NOTE && note !== UNDELETE_NOTE && !note.startsWith(REVERT_NOTE);
+}
 
 /**
  * The note of a revert's writes, unless the user has chosen another. The short form leaves room for a commit's id.

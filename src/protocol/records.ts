@@ -2,8 +2,11 @@
 import type { HashList, JsonValue } from './command.js';
 import { isTombstone } from './hashLists.js';
 
-/** The maximum number of steps in a transaction, and of names in `getrecords`. */
-export const STEPS_MAX = 1_000;
+/** The maximum number of steps in a transaction. It limits only requests: a log entry may have any number. */
+export const STEPS_MAX = 10_000;
+
+/** The maximum number of names in `getrecords`. */
+export const NAMES_MAX = 1_000;
 
 /** The range of a key's time to live. The upper limit is low because a restart of the leader begins the time again. */
 export const TTL_MS_MIN = 1_000;

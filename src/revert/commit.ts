@@ -32,7 +32,7 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
         else
           throw new RevertError(
             `the history begins at revision ${oldest}, and may lack the first changes with this note. Nothing was changed. ` +
-              `If the commit began with revision ${revision}, add --to ${revision - 1} --delete-newer; otherwise import the earlier commit`,
+              `If the commit began with revision ${revision}, add --to ${revision - 1} --delete-newer --atomic; otherwise import the earlier commit`,
           );
       }
     const problem = `no change since revision ${oldest}, where the history begins, is by ${filterText(scope)}`;
@@ -47,10 +47,16 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
 }
 
 /** @throws RevertError, which names the keys that would keep a part of the commit */
-export function requireWhole({ refused, skipped, nowExpiring }: Plan, { past, present }: Comparison): void {
+export function requireWhole(
+  { refused, skipped, nowExpiring }: Plan,
+  { past, present }: Comparison,
+  toUndoTheRest: string,
+): void {
   const contentsOf = (name: string): (string | undefined)[] =>
     [past, present].map(({ records }) => contentOf(liveRecord(records.get(name))));
-  const differs = (name: string): boolean => new Set(contentsOf(name)).size > 1 || nowExpiring.includes(name);
+  // Without a selection, the locks and heartbeats of other programs would count.
+  const differs = (name: string): boolean =>
+    nowExpiring.includes(name) || (past.authored !== undefined && new Set(contentsOf(name)).size > 1);
   const obstacles = [...refused, ...[...skipped].filter(([name]) => differs(name))].map(
     ([name, reason]) => `${JSON.stringify(name)}: ${reason}`,
   );
@@ -61,6 +67,6 @@ export function requireWhole({ refused, skipped, nowExpiring }: Plan, { past, pr
       : 'Undo the later changes first';
   throw new RevertError(
     `the commit cannot be undone as a whole, so nothing was changed. ${listedBriefly(obstacles, '; ')}. ` +
-      `${remedy}; to undo only the other keys, add --to ${past.revision} --delete-newer`,
+      `${remedy}; to undo only the other keys, ${toUndoTheRest}`,
   );
 }

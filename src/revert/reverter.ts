@@ -15,7 +15,7 @@ import { obstaclesToSync } from './obstacles.js';
 import { type Comparison, namesIn, type Plan, planRevert, refuse, type Scope } from './plan.js';
 import { previewsOf } from './previews.js';
 import { Report, type RevertListener } from './report.js';
-import { reportSteps, StepWriter } from './steps.js';
+import { reportSteps, requireStepCount, StepWriter } from './steps.js';
 import { NothingFoundError, type Past, RevertError, type RevertStore } from './store.js';
 import { isSelective, selectionText } from './selection.js';
 
@@ -27,6 +27,10 @@ export interface RevertRequest extends Scope {
   readonly hasPreviews?: boolean;
   /** The revision of a dry run that the user has reviewed. The names that have changed since are left alone. */
   readonly from?: number;
+  /** Only for keys: reverts all of them in one transaction, or none. */
+  readonly isAtomic?: boolean | undefined;
+  /** The most steps in one transaction. It permits an atomic revert to write in parts, once it has found no obstacle. */
+  readonly transactionKeys?: number | undefined;
 }
 
 /**
@@ -63,22 +67,12 @@ export class Reverter {
     }
   }
 
-  /** Undoes all changes with the note of the request, which selects keys. It writes nothing if it finds an obstacle. */
+  /** Undoes all changes with the note of the request, which must be atomic. */
   async revertCommit(): Promise<void> {
-    const { store, request, history, report } = this;
+    const { store, request, history } = this;
     try {
-      const comparison = await this.compareForAuthor(await startOfCommit(store, history, request), true);
-      const plan = await this.plan(comparison);
-      requireWhole(plan, comparison);
-      const steps = [...plan.steps.values()];
-      const writer = new StepWriter(store, comparison, report);
-      if (request.isDryRun || steps.length === 0 || !writer.fitsOneTransaction(steps))
-        await this.apply(comparison);
-      else {
-        this.announce(comparison, plan);
-        if (!(await writer.writeAtomically(steps)))
-          throw new RevertError('another client has changed one of the keys meanwhile. Nothing was changed');
-      }
+      const start = await startOfCommit(store, history, request);
+      await this.apply(await this.compareForAuthor(start), `add --to ${start} --delete-newer`);
     } finally {
       history.release();
     }
@@ -163,8 +157,9 @@ export class Reverter {
     );
   }
 
-  private async compareForAuthor(moment: Moment, isCommit = false): Promise<Comparison> {
+  private async compareForAuthor(moment: Moment): Promise<Comparison> {
     const { store, request, history } = this;
+    const isCommit = request.isAtomic === true;
     const compare = async (start: Moment, to?: number): Promise<Comparison> => {
       const from = await (request.isDryRun ? history.revisionOf(start) : history.hold(start));
       const scope = { ...request, present: await this.listPresent() };
@@ -188,10 +183,13 @@ export class Reverter {
     return this.history.list(this.request.from ?? (await this.store.client.getHistory()).revision);
   }
 
-  private async apply(comparison: Comparison): Promise<void> {
+  /** @param toUndoTheRest the change of the command with which an atomic revert leaves out the keys that it cannot undo */
+  private async apply(comparison: Comparison, toUndoTheRest = 'omit --atomic'): Promise<void> {
     const { store, report } = this;
+    const { isAtomic = false, transactionKeys } = this.request;
     const { of, past, present } = comparison;
     const plan = await this.plan(comparison);
+    if (isAtomic) requireWhole(plan, comparison, toUndoTheRest);
     const attributes = new AttributeRevert(store, comparison, plan, report);
     if (of === 'files') await attributes.plan();
     if (
@@ -209,11 +207,14 @@ export class Reverter {
       ? await obstaclesToSync(store, comparison, plan, attributes.folders)
       : [];
 
-    this.announce(comparison, plan);
     // A folder that gets the rules first keeps its own copy of a file that they ignore, and that the revert deletes.
     const steps = [...plan.steps]
       .sort(([a], [b]) => Number(isIgnoreFile(b)) - Number(isIgnoreFile(a)))
       .map(([, step]) => step);
+    const writer = new StepWriter(store, comparison, report, transactionKeys);
+    const isOneTransaction = isAtomic && (transactionKeys === undefined || writer.fitsOneBatch(steps));
+    if (isOneTransaction) requireStepCount(steps);
+    this.announce(comparison, plan);
     if (this.request.isDryRun) {
       reportSteps(
         steps,
@@ -221,6 +222,9 @@ export class Reverter {
         this.request.hasPreviews === true ? await previewsOf(store, comparison, plan) : undefined,
       );
       attributes.reportEdits();
+    } else if (isOneTransaction) {
+      if (!(await writer.writeAtomically(steps)))
+        throw new RevertError('another client has changed one of the keys meanwhile. Nothing was changed');
     } else {
       await attributes.write('before');
       const safe = new Set(steps);
@@ -229,7 +233,7 @@ export class Reverter {
         report.fail(name, 'it is private, and its permissions could not be stored');
         safe.delete(step);
       }
-      await new StepWriter(store, comparison, report).writeMakingRoom([...safe], plan.texts);
+      await writer.writeMakingRoom([...safe], plan.texts);
       await attributes.write('after');
     }
     for (const [name, other] of obstacles)

@@ -1,14 +1,15 @@
-// Writes the steps of a revert in batches.
+// Writes the steps of a revert or an import, in one transaction or in batches.
 import { blocksOfEntry } from '../protocol/attributeLines.js';
 import { type Step, STEPS_MAX, type TransactionOutcome, versionOf } from '../protocol/records.js';
 import { byteLength } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import { type Comparison, growthOf } from './plan.js';
 import { CONCURRENT_WRITE, type Report } from './report.js';
-import type { RevertStore } from './store.js';
+import { RevertError, type RevertStore } from './store.js';
 
 /** Fits into the smallest request limit that a server can have. */
 export const BATCH_BYTES = 60_000;
+export const BATCH_STEPS = 1_000;
 
 /** Well below the number of arguments at which a call overflows the stack. */
 const ARGUMENTS_MAX = 8_192;
@@ -22,6 +23,19 @@ export function reportSteps(
     report.add(step.delete === true ? 'delete' : 'restore', nameOf(step), previews?.get(nameOf(step)));
 }
 
+/** The refusal of changes that must be one transaction, and exceed one of its limits. */
+export function tooLargeError(reason: string): RevertError {
+  return new RevertError(
+    `the changes do not fit into one transaction: ${reason}. Nothing was changed. ` +
+      `To write them in parts, which programs may see one by one, add --transaction-keys ${BATCH_STEPS}`,
+  );
+}
+
+/** @throws RevertError */
+export function requireStepCount({ length }: readonly Step[]): void {
+  if (length > STEPS_MAX) throw tooLargeError(`it would have ${length} keys, and may have ${STEPS_MAX}`);
+}
+
 export class StepWriter {
   private readonly written = new Set<string>();
 
@@ -29,7 +43,7 @@ export class StepWriter {
     private readonly store: RevertStore,
     private readonly comparison: Comparison,
     private readonly report: Report,
-    private readonly stepsMax = STEPS_MAX,
+    private readonly stepsMax = BATCH_STEPS,
   ) {}
 
   /**
@@ -73,15 +87,25 @@ export class StepWriter {
     await this.writeBatch(batch);
   }
 
-  /** Writes all steps in one transaction, or none of them: if they do not fit into one, or if a condition fails. */
-  async writeAtomically(steps: readonly Step[]): Promise<boolean> {
-    if (!this.fitsOneTransaction(steps)) return false;
-    const isApplied = (await this.transact(steps))?.applied === true;
-    if (isApplied) reportSteps(steps, this.report);
-    return isApplied;
+  /**
+   * Writes steps on keys in one transaction. If a condition fails, it reports that key, and writes nothing.
+   *
+   * @param checks steps that only have a condition
+   * @throws RevertError if the servers refuse the size of the request
+   */
+  async writeAtomically(steps: readonly Step[], checks: readonly Step[] = []): Promise<boolean> {
+    const { store, report } = this;
+    if (steps.length === 0) return true;
+    const sent = [...steps.map((step) => shorten(step)[0]), ...checks];
+    const outcome = await store.client.transact(sent, { epoch: undefined }).catch((error: unknown) => {
+      throw store.kindOf(error) === 'tooLarge' ? tooLargeError(messageOf(error)) : error;
+    });
+    if (outcome.applied) reportSteps(steps, report);
+    else for (const step of sent.splice(outcome.failed, 1)) report.fail(nameOf(step), CONCURRENT_WRITE);
+    return outcome.applied;
   }
 
-  fitsOneTransaction(steps: readonly Step[]): boolean {
+  fitsOneBatch(steps: readonly Step[]): boolean {
     return steps.length <= this.stepsMax && byteLength(JSON.stringify(steps)) <= BATCH_BYTES;
   }
 

@@ -232,7 +232,7 @@ describe('an import or a revert that ends early', () => {
       0,
       ({ forward }) => run('kv', 'set', 'p/new', 'theirs').then(() => forward()),
     );
-    expect([status, stderr.includes('so nothing is deleted')]).to.deep.equal([1, true]);
+    expect([status, stderr.includes('so nothing is written')]).to.deep.equal([1, true]);
     expect(await exported('p/')).to.equal(toExport({ new: 'theirs', old: 'secret' }, 'p/'));
   });
 

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetadataClient, SurfStoreClient, type FileStep } from '../../../src/client/index.js';
-import { STEPS_MAX } from '../../../src/protocol/records.js';
+import { BATCH_STEPS } from '../../../src/revert/steps.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { BenchCluster } from '../cluster.js';
 import { atEnd, temporaryFolder } from '../../cluster/cluster.js';
@@ -27,7 +27,7 @@ export async function measureLargeStore({
   largeFiles,
 }: Settings<'files' | 'largeFiles'>): Promise<void> {
   const small = await startStore();
-  await fill(small, files, STEPS_MAX, (at) => ({
+  await fill(small, files, BATCH_STEPS, (at) => ({
     // Names of 27 characters, in no particular order.
     file: `file-${keyOf(Buffer.from(String(at))).slice(0, 18)}.dat`,
     hashlist: [small.hashOf(at)],

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KeyValueClient, type Lease, MetadataClient } from '../../../src/client/index.js';
 import { REMOVED_KEYS_MAX } from '../../../src/protocol/history.js';
-import { STEPS_MAX } from '../../../src/protocol/records.js';
+import { BATCH_STEPS } from '../../../src/revert/steps.js';
 import { forEachOf } from '../../../src/util/concurrency.js';
 import { memoryMib, diskBytes } from '../../cluster/usage.js';
 import { type Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../../cluster/cluster.js';
@@ -74,8 +74,8 @@ async function levelsOff(
 }
 
 async function deleteLargestPrefix({ bed, client }: Setup): Promise<Outcome> {
-  for (const batch of upTo(REMOVED_KEYS_MAX / STEPS_MAX))
-    await client.transact(upTo(STEPS_MAX).map((at) => ({ key: `jobs/${batch}/${at}`, value: at })));
+  for (const batch of upTo(REMOVED_KEYS_MAX / BATCH_STEPS))
+    await client.transact(upTo(BATCH_STEPS).map((at) => ({ key: `jobs/${batch}/${at}`, value: at })));
   const checkTerm = await forbidElections(bed);
   let deleted = 0;
   const { tookMs } = await timed(async () => (deleted = await client.deletePrefix('jobs/')));

@@ -1,11 +1,13 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import type { Command } from 'commander';
 import { revertStore } from '../../client/api/revertStore.js';
+import { IMPORT_NOTE } from '../../protocol/authors.js';
 import type { HistoryUsage } from '../../protocol/history.js';
-import { STEPS_MAX } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
+import { RevertError } from '../../revert/store.js';
 import { counted } from '../../util/format.js';
 import { withContents } from '../data/contentCommands.js';
-import { type ClientFlags, parseCount, warn, writeCommand, UsageError } from '../shared/command.js';
+import { type ClientFlags, CommandError, warn, writeCommand, UsageError } from '../shared/command.js';
+import { transactionKeysOption } from '../undo/transactionKeys.js';
 import { WriteLedger } from '../undo/writeLedger.js';
 import { limitDeletions } from './deletions.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
@@ -20,7 +22,7 @@ interface Flags extends ClientFlags, KeyFileFlags {
   readonly deleteMissing?: string;
   readonly assumeComplete?: boolean;
   readonly all?: boolean;
-  readonly transactionKeys: number;
+  readonly transactionKeys?: number;
 }
 
 export function importCommand(kv: Command): void {
@@ -41,24 +43,14 @@ export function importCommand(kv: Command): void {
       'with --delete-missing: delete even if the file may lack some keys of its source',
     )
     .option('--all', "allow the empty prefix '', which covers every key")
-    .option(
-      '--transaction-keys <count>',
-      'the maximum number of keys in one transaction; use 128 or fewer while the cluster is mirrored to etcd',
-      parseTransactionKeys,
-      STEPS_MAX,
-    )
+    .addOption(transactionKeysOption('a file of settings'))
     .option('--dry-run', 'only show the plan')
     .option('--patch', 'with --dry-run: also show the values, as a unified diff from the cluster to the file')
     .action(importKeys);
 }
 
-function parseTransactionKeys(text: string): number {
-  if (parseCount(text) <= STEPS_MAX) return Number(text);
-  throw new InvalidArgumentError(`Write a whole number from 1 to ${STEPS_MAX}.`);
-}
-
 async function importKeys(config: string, path: string, flags: Flags): Promise<void> {
-  const { deleteMissing: prefix, all = false, dryRun = false, timeout, note = 'kv import' } = flags;
+  const { deleteMissing: prefix, all = false, dryRun = false, timeout, note = IMPORT_NOTE } = flags;
   if (all ? prefix === undefined : prefix === '')
     throw new UsageError("to delete every key that the file lacks, give both --delete-missing '' and --all");
   if (prefix?.startsWith(flags.prefix ?? '') === false)
@@ -79,13 +71,20 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
       );
     if (prefix !== undefined) limitDeletions(plan, file, prefix, flags.assumeComplete === true);
     await requireSizes(plan.steps, file, config);
+    const unchanged = names.filter((name) => !plan.steps.has(name) && !plan.skipped.has(name));
+    const { transactionKeys } = flags;
+    const run = new ImportRun(store, comparison, plan, unchanged, {
+      isCommit: file.hasSettings,
+      transactionKeys,
+    });
+    await run.requireFit(config);
     const history = await readHistory(store);
     if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
-    const unchanged = names.filter((name) => !plan.steps.has(name) && !plan.skipped.has(name)).length;
-    const run = new ImportRun(store, plan, unchanged);
-    if (dryRun) await run.show(flags.patch === true ? comparison : undefined);
-    else await ledger.run(() => run.write(comparison, ledger, history, flags.transactionKeys));
+    if (dryRun) await run.show(flags.patch === true);
+    else await ledger.run(() => run.write(ledger, history));
     run.requireSuccess(dryRun ? 'cannot be imported' : 'could not be imported');
+  }).catch((error: unknown) => {
+    throw error instanceof RevertError ? new CommandError(error.message) : error;
   });
 }
 

@@ -1,9 +1,9 @@
 // Plans an import as a revert to the keys of a file.
-import { type NamedRecord, type Step, STEPS_MAX } from '../../protocol/records.js';
+import { type NamedRecord, NAMES_MAX, type Step } from '../../protocol/records.js';
 import { bytesOfRecord, bytesOfValue, CHANGE_BYTES } from '../../protocol/sizes.js';
 import { HistorySource } from '../../revert/historySource.js';
 import { type Comparison, growthOf, type Plan, planRevert } from '../../revert/plan.js';
-import { BATCH_BYTES, shorten } from '../../revert/steps.js';
+import { BATCH_BYTES, requireStepCount, shorten, tooLargeError } from '../../revert/steps.js';
 import type { RevertStore } from '../../revert/store.js';
 import { requestLimitOf } from '../shared/inputFile.js';
 import { withProgress } from '../shared/progress.js';
@@ -81,12 +81,25 @@ export async function requireSizes(
   }
 }
 
+/** @throws RevertError if the servers would refuse these steps as one transaction */
+export async function requireOneTransaction(steps: readonly Step[], config: string): Promise<void> {
+  requireStepCount(steps);
+  const stepBytes = Buffer.byteLength(JSON.stringify(steps.map((step) => shorten(step)[0])));
+  if (stepBytes <= BATCH_BYTES) return;
+  const bytes = stepBytes + ENVELOPE_BYTES;
+  const limit = await requestLimitOf(config);
+  if (bytes > limit)
+    throw tooLargeError(
+      `it needs a request of ${bytes} bytes, and the servers accept ${limit} (--body-bytes-max)`,
+    );
+}
+
 function* splitNames(names: readonly string[]): Generator<string[], void> {
   let batch: string[] = [];
   let bytes = 0;
   for (const name of names) {
     const size = Buffer.byteLength(JSON.stringify(name)) + 1;
-    if (batch.length === STEPS_MAX || bytes + size > BATCH_BYTES) {
+    if (batch.length === NAMES_MAX || bytes + size > BATCH_BYTES) {
       yield batch;
       batch = [];
       bytes = 0;

@@ -1,7 +1,8 @@
 // Shows or writes the plan of an import, and prints the outcome.
+import { stepOnKey } from '../../protocol/binaryNames.js';
 import type { HistoryStatus } from '../../protocol/history.js';
 import type { Listing } from '../../protocol/pagedReads.js';
-import { liveRecord } from '../../protocol/records.js';
+import { liveRecord, type Step } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
 import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
 import { StepWriter } from '../../revert/steps.js';
@@ -10,7 +11,7 @@ import { counted } from '../../util/format.js';
 import { CommandError, print, printSurely, warn } from '../shared/command.js';
 import { withProgress } from '../shared/progress.js';
 import type { WriteLedger } from '../undo/writeLedger.js';
-import { orderSteps } from './importPlan.js';
+import { orderSteps, requireOneTransaction } from './importPlan.js';
 import { findCommonPrefix, quoteName } from './listings.js';
 import { createPatch, printPatch, type Side } from './patches.js';
 
@@ -18,32 +19,51 @@ type Verb = 'add' | 'change' | 'delete';
 
 const PAST_TENSE: Readonly<Record<Verb, string>> = { add: 'added', change: 'changed', delete: 'deleted' };
 
+interface ImportMode {
+  /** Whether the file holds settings, of which a part is a state that nobody has reviewed. */
+  readonly isCommit: boolean;
+  /** The most keys in one transaction. It permits a commit to be written in parts. */
+  readonly transactionKeys: number | undefined;
+}
+
 export class ImportRun {
   private readonly written: string[] = [];
   private readonly failures = new Map<string, string>();
-  private hasWithheldDeletions = false;
+  /** What a failure has kept the import from doing. */
+  private withheld: 'written' | 'deleted' | undefined;
 
   constructor(
     private readonly store: RevertStore,
+    private readonly comparison: Comparison,
     private readonly plan: Plan,
-    private readonly unchanged: number,
+    private readonly unchanged: readonly string[],
+    private readonly mode: ImportMode,
   ) {
     for (const name of plan.nowExpiring)
       this.failures.set(
         name,
         'it has a lease or a time to live in the cluster; to replace it, delete it first',
       );
+    if (mode.isCommit && this.failures.size > 0) this.withheld = 'written';
   }
 
-  /** @param patched the values of the plan, if they are to be shown */
-  async show(patched?: Comparison): Promise<void> {
+  /** @throws RevertError if the import must be one transaction, and is too large for that */
+  async requireFit(config: string): Promise<void> {
+    const { steps } = this.plan;
+    if (this.mustBeAtomic && steps.size > 0)
+      await requireOneTransaction([...steps.values(), ...this.checks()], config);
+  }
+
+  async show(hasPatches: boolean): Promise<void> {
+    this.withholdDeletionsAfterFailure();
     const names = [...this.plan.steps.keys()].filter(
-      (name) => this.verbOf(name) !== 'delete' || this.mayDelete(),
+      (name) =>
+        this.withheld === undefined || (this.withheld === 'deleted' && this.verbOf(name) !== 'delete'),
     );
     for (const name of names) {
       print(`${this.verbOf(name)} ${quoteName(name)}`);
-      if (patched === undefined) continue;
-      const { present, past } = patched;
+      if (!hasPatches) continue;
+      const { present, past } = this.comparison;
       const sideOf = ({ records }: Listing): Side => ({
         find: (key) => liveRecord(records.get(key)),
         read: (record) => past.read(record),
@@ -55,14 +75,8 @@ export class ImportRun {
   }
 
   /** @param ledger that of the store's client @param history as it was before the import */
-  async write(
-    comparison: Comparison,
-    ledger: WriteLedger,
-    history: HistoryStatus | undefined,
-    stepsMax: number,
-  ): Promise<void> {
+  async write(ledger: WriteLedger, history: HistoryStatus | undefined): Promise<void> {
     const { plan, written, failures } = this;
-    const { writes, deletions } = orderSteps(plan, comparison);
     try {
       await withProgress('importing', 'keys', async (progress) => {
         const report = new Report({
@@ -75,15 +89,12 @@ export class ImportRun {
               reason === CONCURRENT_WRITE ? 'another client has changed it meanwhile' : reason,
             ),
         });
-        const writer = new StepWriter(this.store, comparison, report, stepsMax);
-        const mayDelete = deletions.length > 0 && this.mayDelete();
-        if (mayDelete && (await writer.writeAtomically([...deletions, ...writes]))) return;
-        await writer.write(writes, plan.texts);
-        if (deletions.length > 0 && this.mayDelete()) await writer.write(deletions, plan.texts);
+        if (this.withheld === undefined) await this.writeSteps(report);
       });
     } catch (error) {
       this.nameFailures('could not be imported');
-      warn('the import is incomplete; once the cause is fixed, the same command continues it');
+      if (!this.mustBeAtomic)
+        warn('the import is incomplete; once the cause is fixed, the same command continues it');
       throw error;
     } finally {
       await this.printOutcome(ledger, history);
@@ -93,15 +104,44 @@ export class ImportRun {
   /** @throws CommandError */
   requireSuccess(outcome: string): void {
     this.nameFailures(outcome);
-    const consequence = this.hasWithheldDeletions ? ', so nothing is deleted' : '';
+    const consequence = this.withheld === undefined ? '' : `, so nothing is ${this.withheld}`;
     if (this.failures.size > 0)
       throw new CommandError(`${counted(this.failures.size, 'key')} ${outcome}${consequence}`);
   }
 
+  private get mustBeAtomic(): boolean {
+    return this.mode.isCommit && this.mode.transactionKeys === undefined;
+  }
+
+  private get hasDeletions(): boolean {
+    return [...this.plan.steps.values()].some((step) => step.delete === true);
+  }
+
+  /** Without conditions on the unchanged keys, two imports that change different keys would leave a mixture of both files. */
+  private checks(): Step[] {
+    const { records } = this.comparison.present;
+    const names = this.mustBeAtomic ? this.unchanged : [];
+    return names.map((name) => ({ ...stepOnKey(name), ifRevision: records.get(name)?.revision ?? 0 }));
+  }
+
+  private async writeSteps(report: Report): Promise<void> {
+    const { plan, comparison, mode } = this;
+    const writer = new StepWriter(this.store, comparison, report, mode.transactionKeys);
+    const { writes, deletions } = orderSteps(plan, comparison);
+    const steps = [...deletions, ...writes];
+    const prefersAtomic = mode.isCommit || (this.hasDeletions && this.failures.size === 0);
+    if (this.mustBeAtomic || (prefersAtomic && writer.fitsOneBatch(steps))) {
+      if (!(await writer.writeAtomically(steps, this.checks()))) this.withheld = 'written';
+      return;
+    }
+    await writer.write(writes, plan.texts);
+    this.withholdDeletionsAfterFailure();
+    if (this.withheld === undefined) await writer.write(deletions, plan.texts);
+  }
+
   /** The old name of a renamed key must stay unless its new name has been written. */
-  private mayDelete(): boolean {
-    this.hasWithheldDeletions = this.failures.size > 0;
-    return !this.hasWithheldDeletions;
+  private withholdDeletionsAfterFailure(): void {
+    if (this.hasDeletions && this.failures.size > 0) this.withheld ??= 'deleted';
   }
 
   private nameFailures(outcome: string): void {
@@ -118,7 +158,7 @@ export class ImportRun {
     const counts = { add: 0, change: 0, delete: 0 };
     for (const name of names) counts[this.verbOf(name)] += 1;
     const parts = Object.entries(counts).map(([verb, count]) => `${count} ${label(verb as Verb)}`);
-    return `${parts.join(', ')}, ${this.unchanged} unchanged`;
+    return `${parts.join(', ')}, ${this.unchanged.length} unchanged`;
   }
 
   /** Scripts read the single line on stdout, so the names go to stderr. */
@@ -153,7 +193,8 @@ export class ImportRun {
       warn(
         `warning: this token does not cover ${JSON.stringify(name)}; run the undo with one that does, or once for each of this token's prefixes in its place`,
       );
-    return TO_UNDO + ledger.undoLine({ of: 'keys', name, isPrefix: true }, to);
+    const { isCommit: isAtomic, transactionKeys } = this.mode;
+    return TO_UNDO + ledger.undoLine({ of: 'keys', name, isPrefix: true, isAtomic, transactionKeys }, to);
   }
 
   private mayRead(prefix: string): Promise<boolean> {

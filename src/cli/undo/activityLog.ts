@@ -5,6 +5,7 @@ import { type Line, linesOf, lineText, newestLines } from '../../protocol/activi
 import {
   type AuthorFilter,
   filterText,
+  isChosenNote,
   isFiltering,
   matcherOf,
   REVERT_NOTE,
@@ -64,7 +65,16 @@ export async function printActivity(
       (line) => [line, String(line.before), periodOf(line), terminalText(lineText(of, line), true)] as const,
     );
     print(tableWithAuthors(['BEFORE', 'LOCAL TIME', 'CHANGE'], rows));
-    printReverts(lines, { of, name: prefix, isPrefix: true, fromBackup, by, byKind, byNote, to: 'BEFORE' });
+    printReverts(lines, all, {
+      of,
+      name: prefix,
+      isPrefix: true,
+      fromBackup,
+      by,
+      byKind,
+      byNote,
+      to: 'BEFORE',
+    });
   }
   if (more || lines.length < all.length)
     warn(
@@ -76,23 +86,33 @@ export async function printActivity(
     );
 }
 
-/** Offers a revert for each of the latest authors, and then the form for any line. */
-function printReverts(lines: readonly Line[], revert: RevertArguments): void {
+/**
+ * Offers a revert for each of the latest commits and authors, and then the form for any line.
+ * @param all includes the lines beyond `--limit`
+ */
+function printReverts(lines: readonly Line[], all: readonly Line[], revert: RevertArguments): void {
   const offered = new Set<string>();
   for (const line of isFiltering(revert) ? [] : lines) {
-    const author = filterForAuthor(line);
+    const { note } = line;
+    const isCommit = revert.of === 'keys' && note !== undefined && isChosenNote(note);
+    const author = isCommit ? { byNote: note } : filterForAuthor(line);
     // A revert skips expiring keys.
     if (author === undefined || line.kind === 'expiring') continue;
     const who = filterText(author);
     if (offered.has(who) || offered.size === AUTHORS_MAX) continue;
     offered.add(who);
-    // The writes of one revert may take several lines.
-    const isRevert = line.note?.startsWith(REVERT_NOTE) === true;
-    const run = isRevert ? lines.filter(matcherOf(author)) : [line];
+    // The writes of one commit or revert may take several lines.
+    const run = isCommit || note?.startsWith(REVERT_NOTE) === true ? all.filter(matcherOf(author)) : [line];
     const to = Math.min(...run.map(({ before }) => before));
     const deletesNewer = run.some(({ parts }) => parts.some(({ kind }) => kind === 'created'));
-    const command = revertLine({ ...revert, ...author, deletesNewer, to });
-    print(terminalText(`to undo only the changes of ${who} after revision ${to}: ${command}`));
+    // Without --to, the revert finds the beginning of the commit, which may not be listed. It cannot do that in a backup.
+    const isWhole = isCommit && revert.fromBackup === undefined;
+    const start = isWhole ? { to: undefined } : { to, deletesNewer, isAtomic: isCommit };
+    const command = revertLine({ ...revert, ...author, ...start });
+    const what = isWhole
+      ? `the commit ${JSON.stringify(note)}, which is all changes with that note`
+      : `the changes of ${who} after revision ${to}`;
+    print(terminalText(`to undo only ${what}: ${command}`));
   }
   const whose = isFiltering(revert) ? "this author's" : "everybody's";
   print(`to undo a line and ${whose} later changes, but keep new names: ${revertLine(revert)}`);

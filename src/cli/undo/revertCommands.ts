@@ -6,7 +6,7 @@ import { SavedBlocks } from '../../backup/savedBlocks.js';
 import { MetadataClient, type Moment } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { momentText } from '../../protocol/allChanges.js';
-import { isFiltering, revertNote } from '../../protocol/authors.js';
+import { isFiltering, revertNote, UNDELETE_NOTE } from '../../protocol/authors.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, type RevertFlags } from '../../revert/request.js';
 import { Reverter, type RevertRequest } from '../../revert/reverter.js';
@@ -32,6 +32,7 @@ import { hasHistory, otherSpaceHint } from '../shared/hints.js';
 import { MOMENT_HELP, parseMoment, timeText } from '../shared/moment.js';
 import { addAuthorFlags } from './authorFlags.js';
 import { RevertOutput } from './revertOutput.js';
+import { transactionKeysOption } from './transactionKeys.js';
 import { WriteLedger } from './writeLedger.js';
 
 interface Flags extends RevertFlags, Selection, ClientFlags {
@@ -43,6 +44,8 @@ interface Flags extends RevertFlags, Selection, ClientFlags {
   readonly prefix?: boolean;
   readonly keys?: boolean;
   readonly values?: boolean;
+  readonly atomic?: boolean;
+  readonly transactionKeys?: number;
 }
 
 export function revertCommands(program: Command): void {
@@ -87,6 +90,13 @@ export function revertCommands(program: Command): void {
         'if the target revision is older than the history, restore the versions that are still available',
       ).conflicts('fromBackup'),
     )
+    .addOption(
+      new Option(
+        '--atomic',
+        'revert all keys in one transaction, or none; the undo of a commit without --to always does',
+      ).conflicts('partial'),
+    )
+    .addOption(transactionKeysOption('the undo of a commit'))
     .option(
       '--allow-empty',
       'succeed if there is nothing to undo, as for a commit that did not touch the prefix',
@@ -114,7 +124,7 @@ async function revert(config: string, name: string, flags: Flags): Promise<void>
   else if (to !== undefined) await withReverter(config, request, flags, (reverter) => reverter.revert(to));
   else {
     requireCommit(flags);
-    await withReverter(config, { ...request, deletesNewer: true }, flags, (reverter) =>
+    await withReverter(config, { ...request, deletesNewer: true, isAtomic: true }, flags, (reverter) =>
       reverter.revertCommit(),
     );
   }
@@ -176,10 +186,14 @@ function requestOf(name: string, flags: Flags): RevertRequest {
   if (!prefix && name === '') throw new UsageError('the name is empty; to revert all names, add --prefix');
   if (!keys && isAttributesEntry(name)) throw new UsageError(NOT_REVERTIBLE);
   if (!keys && overwriteExpiring) throw new UsageError('only keys expire: --overwrite-expiring needs --keys');
+  if (!keys && flags.atomic === true)
+    throw new UsageError('files are reverted in parts: --atomic needs --keys');
   return {
     ...requestFor({ of: keys ? 'keys' : 'files', name, isPrefix: prefix }, flags),
     hasPreviews: showsValues(flags),
     onlyRevisions: flags.onlyRevisions,
+    isAtomic: flags.atomic,
+    transactionKeys: flags.transactionKeys,
   };
 }
 
@@ -192,7 +206,7 @@ function withReverter(
   const { of } = request;
   const target = to ?? (fromBackup === undefined ? undefined : basename(fromBackup));
   const isUndelete = target === undefined && request.byNote === undefined;
-  const note = given ?? (isUndelete ? 'undelete' : revertNote(target, request));
+  const note = given ?? (isUndelete ? UNDELETE_NOTE : revertNote(target, request));
   return withContents(config, { timeout, note }, async (contents) => {
     const client = new MetadataClient(contents.session.connection);
     const ledger = new WriteLedger(contents.session.connection);

@@ -18,6 +18,8 @@ export function revertLine(revert: RevertArguments): string {
     '--keys': revert.of === 'keys',
     '--overwrite-expiring': revert.overwritesExpiring,
     '--partial': revert.allowsPartial,
+    '--atomic': revert.isAtomic,
+    '--transaction-keys': revert.transactionKeys?.toString(),
     '--dry-run': revert.isDryRun,
     '--note': revert.note,
     '--from-backup': revert.fromBackup,

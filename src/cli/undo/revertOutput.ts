@@ -96,8 +96,10 @@ export class RevertOutput implements RevertListener {
   }
 
   private undoLine(): string | undefined {
-    const { of, name, isPrefix } = this.request;
+    const { of, name, isPrefix, isAtomic, transactionKeys } = this.request;
     const to = this.ledger.undoTarget(this.plan?.from);
-    return to === undefined ? undefined : this.ledger.undoLine({ of, name, isPrefix }, to);
+    return to === undefined
+      ? undefined
+      : this.ledger.undoLine({ of, name, isPrefix, isAtomic, transactionKeys }, to);
   }
 }

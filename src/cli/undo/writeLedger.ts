@@ -2,7 +2,8 @@ import { withLimits } from '../../client/api/collection.js';
 import type { Connection } from '../../client/cluster/connection.js';
 import { ClientError, MetadataClient } from '../../client/index.js';
 import { exitCodeOf, onStopSignal } from '../../process/signals.js';
-import type { Scope } from '../../revert/plan.js';
+import type { Step } from '../../protocol/records.js';
+import type { RevertRequest } from '../../revert/reverter.js';
 import { RevisionSet } from '../../revert/revisionSet.js';
 import { nameOf } from '../../revert/steps.js';
 import type { RevertStore } from '../../revert/store.js';
@@ -47,7 +48,10 @@ export class WriteLedger {
   }
 
   /** A transaction without an answer has no known revision, so the undo then selects the changes by their note. */
-  undoLine(scope: Pick<Scope, 'of' | 'name' | 'isPrefix'>, to: number): string {
+  undoLine(
+    scope: Pick<RevertRequest, 'of' | 'name' | 'isPrefix' | 'isAtomic' | 'transactionKeys'>,
+    to: number,
+  ): string {
     const selection = this.unknown.length === 0 ? { onlyRevisions: this.revisions } : { byNote: this.note };
     return revertLine({ ...scope, ...selection, to, deletesNewer: true });
   }
@@ -75,7 +79,7 @@ export class WriteLedger {
   ): ReturnType<Client['transact']> {
     if (this.stop !== undefined) throw this.stop;
     this.stopListening ??= onStopSignal((signal) => this.onSignal(signal));
-    this.unknown = steps.map(nameOf);
+    this.unknown = steps.filter(hasAction).map(nameOf);
     try {
       const outcome = await client.transact(steps, options);
       this.unknown = [];
@@ -92,4 +96,9 @@ export class WriteLedger {
     else this.connection.close();
     this.stop ??= new CommandError(`stopped by ${signal}`, exitCodeOf(signal));
   }
+}
+
+/** An import also sends steps that only check a key. */
+function hasAction(step: Step): boolean {
+  return 'file' in step || 'value' in step || 'delete' in step;
 }

@@ -84,7 +84,7 @@ export class Client<Extra extends object = object> {
     this.files = new Files(this.client, this.blocks);
   }
 
-  /** Applies up to 1,000 steps under one revision, or none of them if the condition of a step fails. */
+  /** Applies up to 10,000 steps under one revision, or none of them if the condition of a step fails. */
   async transact(
     steps: readonly Step[],
     options: TransactionOptions & Pick<WriteOptions, 'lock'> = {},

@@ -110,7 +110,7 @@ export class MetadataClient {
   }
 
   /**
-   * Applies up to 1,000 steps under one revision, or none of them if a condition fails. With the option `request`, the
+   * Applies up to 10,000 steps under one revision, or none of them if a condition fails. With the option `request`, the
    * transaction takes effect once, however often it is sent with that id, even by another client or after a restart.
    * Each repetition gets the first outcome.
    *

@@ -4,7 +4,14 @@ import { BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { type Author, AUTHOR_KINDS } from '../../protocol/authors.js';
 import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
-import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step, type NameSpace } from '../../protocol/records.js';
+import {
+  NAMES_MAX,
+  STEPS_MAX,
+  TTL_MS_MAX,
+  TTL_MS_MIN,
+  type Step,
+  type NameSpace,
+} from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { ChangesPosition } from '../revisions/allChanges.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
@@ -44,8 +51,8 @@ export function checkNames({ files, keys }: JsonObject): { files: string[]; keys
   if (!Array.isArray(fileNames) || !Array.isArray(keyNames))
     throw new InputError('files and keys must be lists of names, such as ["a.txt"]');
   const count = fileNames.length + keyNames.length;
-  if (count > STEPS_MAX)
-    throw new InputError(`this call has ${count} names; at most ${STEPS_MAX} are allowed`);
+  if (count > NAMES_MAX)
+    throw new InputError(`this call has ${count} names; at most ${NAMES_MAX} are allowed`);
   return {
     files: fileNames.map((name) => checkFileName('a file name', name)),
     keys: keyNames.map(checkAnyKey),

@@ -190,8 +190,12 @@ describe('api: records, changes and transactions', () => {
     });
 
   for (const [name, argument, text] of [
-    ['transact', { steps: [] }, 'a list of 1 to 1000 steps'],
-    ['transact', { steps: Array.from({ length: 1_001 }, () => ({ key: 'k' })) }, 'a list of 1 to 1000 steps'],
+    ['transact', { steps: [] }, 'a list of 1 to 10000 steps'],
+    [
+      'transact',
+      { steps: Array.from({ length: 10_001 }, () => ({ key: 'k' })) },
+      'a list of 1 to 10000 steps',
+    ],
     ['transact', { steps: [{ key: 'k', value: 'red' }] }, 'value is not JSON'],
     ['transact', { steps: [{ key: 'k', value: ['red'] }] }, 'a string of JSON text'],
     ['transact', { steps: [{ key: '..', value: '1' }] }, 'relative path segment'],
