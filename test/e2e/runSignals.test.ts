@@ -96,16 +96,16 @@ describe('a program under run', () => {
           'up\nSIGHUP server\nSIGUSR1 server\nSIGWINCH server\nSIGTERM server\n',
         );
       });
-
-      it('gets a SIGTERM that follows SIGHUP at once', async () => {
-        const program = start('python3', '-c', SERVER);
-        await printed(program, 'up');
-        program.signal('SIGHUP');
-        program.signal('SIGTERM');
-        await wait('the end', () => program.hasEnded);
-        expect(await program.closed).to.equal(7);
-      });
     });
+
+  it('gets a SIGTERM that follows SIGHUP at once', async () => {
+    const traps = 'trap "kill -TERM $PPID" HUP; trap "exit 7" TERM';
+    const program = new Program([...underRun(), 'sh', '-c', `${traps}; echo up; while :; do :; done`]);
+    await printed(program, 'up');
+    program.signal('SIGHUP');
+    await wait('the end', () => program.hasEnded);
+    expect(await program.closed).to.equal(7);
+  });
 
   it('ends run and its registration if it handles SIGHUP and exits, although it leaves a child', async () => {
     const script = 'trap "exit 5" HUP; (trap "" HUP; echo $$; exec sleep 600) & wait';
