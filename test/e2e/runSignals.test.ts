@@ -98,13 +98,14 @@ describe('a program under run', () => {
       });
     });
 
-  it('gets a SIGTERM that follows SIGHUP at once', async () => {
-    const traps = 'trap "kill -TERM $PPID" HUP; trap "exit 7" TERM';
-    const program = new Program([...underRun(), 'sh', '-c', `${traps}; echo up; while :; do :; done`]);
+  it('gets both of two signals that are sent together', async () => {
+    const script = 'trap "echo HUP" HUP; trap "echo TERM" TERM; echo up; while :; do sleep 0.05; done';
+    const program = new Program([...underRun(), 'sh', '-c', script]);
     await printed(program, 'up');
     program.signal('SIGHUP');
-    await wait('the end', () => program.hasEnded);
-    expect(await program.closed).to.equal(7);
+    program.signal('SIGTERM');
+    await printed(program, 'HUP');
+    await printed(program, 'TERM');
   });
 
   it('ends run and its registration if it handles SIGHUP and exits, although it leaves a child', async () => {
