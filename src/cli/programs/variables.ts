@@ -92,7 +92,7 @@ export function variablesOf(
       records.set(name, record);
     }
   }
-  if (records.size === 0) problems.push(...settings.map(({ prefix }) => absenceOf(prefix)));
+  if (records.size === 0) for (const { prefix } of settings) problems.push(absenceOf(prefix));
   const variables = new Map<string, string>();
   for (const [name, record] of records) {
     const text = plainTextOf(record.value);
