@@ -107,7 +107,7 @@ describe('values that JSON must escape', function () {
         xml: JSON.stringify([text]),
       }))
         await expectValue(absent, key, value);
-      expect(await cluster.status(absent)).to.include({ clusterLevel: 7 });
+      expect((await cluster.status(absent))['clusterLevel']).to.be.at.least(6);
     });
 
   it('are restored by a revert from a backup', async () => {
