@@ -67,7 +67,7 @@ class Client:
         note: str | None = None,
         timeout: float | None = None,
     ) -> int:
-        """Applies up to 10,000 steps under one revision, and returns it; or none, and raises ConflictError."""
+        """Applies up to 10,000 steps and returns their revision; or none, and raises ConflictError."""
         return await transact(self._connection, steps, lock, note, timeout)
 
     def lease(

@@ -29,9 +29,9 @@ describe('metrics of real servers', () => {
     expect(all.map((one) => one.value('surfstore_server_is_leader'))).to.deep.equal(
       cluster.ids.map((id) => Number(id === leader)),
     );
-    // The bootstrap entry, the level, the put, one or two dates, and the promotion of a server that joined late.
+    // The bootstrap entry, one or two levels, the put, one or two dates, and the promotion of a late server.
     const applied = all[0]?.value('surfstore_raft_entries_applied_total');
-    expect(applied).to.be.within(4, 6);
+    expect(applied).to.be.within(4, 7);
     for (const [id, one] of all.entries()) {
       expect(one.value('surfstore_server_id')).to.equal(id);
       expect(one.value('surfstore_server_has_leader')).to.equal(1);
