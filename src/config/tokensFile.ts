@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { type Grant, isGranted, parseGrant } from '../util/grants.js';
+import { digestOfToken } from '../util/tokenDigest.js';
 import { ConfigError } from './clusterFile.js';
 import { WatchedFiles } from './watchedFiles.js';
 import { pathWord } from './advice.js';
@@ -121,7 +122,7 @@ const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
 const GRANT_PART = /\b(?:keys|files)=/i;
 /** The expiry is part of the first word, so that a server which does not know it refuses the line instead of ignoring it. */
 const EXPIRY = /,expires=([^,]*)$/i;
-/** Precedes the expiry. In the first word, neither an older server nor a script can take the digest for the token. */
+/** Precedes the expiry. It is in the first word, so that neither release 1.0 nor a script takes the digest for the token. */
 const DIGEST_MARK = /,sha256=([^,]*)$/i;
 const DIGEST = /^[0-9a-f]{64}$/;
 const UNKNOWN_LEVEL = 'its level is monitor, read, backup, write, operate or peer';
@@ -326,10 +327,6 @@ function isRaised({ grants }: Line, everybody: Principal): boolean {
 
 function isGuessable(token: string): boolean {
   return PLAIN_WORDS.test(token) || new Set(token).size < DISTINCT_CHARS_MIN;
-}
-
-function digestOfToken(token: string): string {
-  return hash('sha256', token, 'hex');
 }
 
 /** Undefined for a line that is blank or a comment. */

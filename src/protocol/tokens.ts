@@ -1,10 +1,4 @@
 // The tokens that a cluster replicates, and the calls that manage them. The calls need the level `peer`.
-import { hash } from 'node:crypto';
-
-/** The SHA-256 of a token, in lowercase hexadecimal. */
-export function digestOfToken(token: string): string {
-  return hash('sha256', token, 'hex');
-}
 
 /** The most tokens or digests that one call takes. */
 export const TOKENS_PER_CALL = 200;

@@ -8,7 +8,7 @@ import { addTokens, listTokens, removeTokens } from '../../src/client/calls/toke
 import { Connection } from '../../src/client/cluster/connection.js';
 import { MetadataClient } from '../../src/client/index.js';
 import type { ServerSample } from '../../src/protocol/sample.js';
-import { digestOfToken } from '../../src/protocol/tokens.js';
+import { digestOfToken } from '../../src/util/tokenDigest.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
 import { type ParsedValue, XmlRpcClient, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { addTokens, removeTokens } from '../../../src/client/calls/tokenCalls.js';
 import { Connection } from '../../../src/client/cluster/connection.js';
 import { MetadataClient } from '../../../src/client/index.js';
-import { digestOfToken } from '../../../src/protocol/tokens.js';
+import { digestOfToken } from '../../../src/util/tokenDigest.js';
 import { atEnd } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
 import { newToken } from '../../cluster/secrets.js';

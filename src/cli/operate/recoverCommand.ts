@@ -8,7 +8,7 @@ import { describeTokens } from '../../backup/restoredTokens.js';
 import { addressOf, areSameServers, type ClusterConfig, serverOf } from '../../config/clusterFile.js';
 import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { StoredState } from '../../driver/storage.js';
-import { readConfiguration } from '../../raft/membership/configuration.js';
+import { newestConfiguration } from '../../raft/membership/configuration.js';
 import { retireMark } from '../../server/blocks/prefixMarks.js';
 import { openDirectory } from '../../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
@@ -93,8 +93,8 @@ function membersMissingFrom(
   { snapshot, released, entries }: StoredState,
 ): string[] {
   const all = [...(released?.membershipEntries ?? []), ...entries];
-  const entry = all.findLast(({ kind }) => kind === 'configuration') ?? snapshot?.configuration;
-  return (entry === undefined ? [] : readConfiguration(entry).members).flatMap(({ id, address }) =>
+  const members = newestConfiguration(all, snapshot?.configuration)?.members ?? [];
+  return members.flatMap(({ id, address }) =>
     address === undefined ||
     servers.some((each) => each.id === id && areSameServers([addressOf(each)], [address]))
       ? []

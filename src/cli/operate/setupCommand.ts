@@ -8,7 +8,7 @@ import { ADMIN_FILE, CA_KEY_FILE, pathsIn, SERVERS_FOLDER } from '../../config/s
 import { tlsPathsIn } from '../../config/tlsFiles.js';
 import { digestLineOf } from '../../config/tokensFile.js';
 import { isLoopbackOnly } from '../../process/listenAddresses.js';
-import { digestOfToken } from '../../protocol/tokens.js';
+import { digestOfToken } from '../../util/tokenDigest.js';
 import { shellWord } from '../../util/shellWord.js';
 import { asCommandError, print, UsageError } from '../shared/command.js';
 import { generateToken } from './tokenFile.js';

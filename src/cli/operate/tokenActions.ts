@@ -4,7 +4,8 @@ import type { Connection } from '../../client/cluster/connection.js';
 import { kindOf } from '../../client/cluster/errors.js';
 import { ClientError, MetadataClient } from '../../client/index.js';
 import { digestLineOf, problemOfRecord, type TokenLine } from '../../config/tokensFile.js';
-import { digestOfToken, type ListedToken, type TokenList, type TokenRecord } from '../../protocol/tokens.js';
+import type { ListedToken, TokenList, TokenRecord } from '../../protocol/tokens.js';
+import { digestOfToken } from '../../util/tokenDigest.js';
 import { messageOf } from '../../util/errors.js';
 import { commandLine, retyped } from '../shared/advice.js';
 import {
@@ -81,7 +82,7 @@ export async function addToken(
     const others = cluster?.tokens ?? readLines(config).map(listedLine);
     if (cluster === undefined) {
       requireKnownLevel(config, given, flags);
-      await appendLine(config, given, token);
+      await appendLine(config, record, token);
     } else await addTokens(cluster.connection, [record]);
     print(token);
     if (
@@ -107,10 +108,9 @@ function requireKnownLevel(folder: string, given: Omit<TokenRecord, 'digest'>, f
 }
 
 /** Release 1.0 refuses a file with digests, so only a file that has one gets another. */
-async function appendLine(folder: string, given: Omit<TokenRecord, 'digest'>, token: string): Promise<void> {
-  const record = { ...given, digest: digestOfToken(token) };
-  const expiry = given.expires_at === undefined ? '' : `,expires=${timeText(given.expires_at)}`;
-  const inClear = `${given.permissions}${expiry} ${token} ${given.name}`;
+async function appendLine(folder: string, record: TokenRecord, token: string): Promise<void> {
+  const expiry = record.expires_at === undefined ? '' : `,expires=${timeText(record.expires_at)}`;
+  const inClear = `${record.permissions}${expiry} ${token} ${record.name}`;
   await editLines(
     folder,
     (_line, text) => [text],
@@ -175,7 +175,7 @@ export function showTokens(
 export function importTokens(folder: string, flags: TokenFlags): Promise<void> {
   const lines = readLines(folder).filter(isClientToken);
   return withTokens(folder, flags, async (cluster) => {
-    if (cluster === undefined) throw new CommandError('nothing was imported; try again then');
+    if (cluster === undefined) throw new CommandError('nothing was imported');
     const { connection, tokens } = cluster;
     const held = new Set(tokens.filter(({ in_cluster }) => in_cluster).map(({ digest }) => digest));
     const records = lines.map(recordOf).filter(({ digest }) => !held.has(digest));

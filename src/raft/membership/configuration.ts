@@ -86,6 +86,15 @@ export function readConfiguration({ index, command }: Entry): Configuration {
   return { ...(JSON.parse(command) as ConfigurationRecord), index };
 }
 
+/** The configuration of a stored log; undefined if neither its entries nor its snapshot has one. */
+export function newestConfiguration(
+  entries: readonly Entry[],
+  ofSnapshot: Entry | undefined,
+): Configuration | undefined {
+  const entry = entries.findLast((each) => each.kind === 'configuration') ?? ofSnapshot;
+  return entry && readConfiguration(entry);
+}
+
 export function memberOf({ members }: ConfigurationRecord, id: NodeId): Member | undefined {
   return members.find((member) => member.id === id);
 }

@@ -1,5 +1,6 @@
 import { type Holder, holderOfRecord, type Principal, type Tokens } from '../../config/tokensFile.js';
-import { digestOfToken, type TokenRecord } from '../../protocol/tokens.js';
+import type { TokenRecord } from '../../protocol/tokens.js';
+import { digestOfToken } from '../../util/tokenDigest.js';
 import type { TokenTable } from '../stateMachine/tokenTable.js';
 
 /** Why a token admits nobody. */

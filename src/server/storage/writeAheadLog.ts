@@ -1,6 +1,6 @@
 import zlib from 'node:zlib';
 import { access, constants } from 'node:fs/promises';
-import { readConfiguration } from '../../raft/membership/configuration.js';
+import { newestConfiguration } from '../../raft/membership/configuration.js';
 import type { StorageBatch } from '../../raft/output.js';
 import type { Entry, Snapshot } from '../../raft/types.js';
 import { peeked } from '../../util/concurrency.js';
@@ -521,8 +521,7 @@ async function summaryOf(reading: Promise<RecoveredLog>): Promise<LogSummary> {
   const { identity, last, snapshot } = log.meta;
   if ((identity?.cluster ?? null) === null) return { isUnused: last.index === 0 };
   const entries = [...log.released.membershipEntries, ...log.entries];
-  const entry = entries.findLast(({ kind }) => kind === 'configuration') ?? snapshot?.configuration;
-  return { isUnused: false, configuration: entry && readConfiguration(entry) };
+  return { isUnused: false, configuration: newestConfiguration(entries, snapshot?.configuration) };
 }
 
 /** Creates an empty log. A process that was killed while doing so may have left parts behind. */

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { LEVEL } from '../../../src/protocol/levels.js';
-import { digestOfToken, type TokenRecord } from '../../../src/protocol/tokens.js';
+import type { TokenRecord } from '../../../src/protocol/tokens.js';
+import { digestOfToken } from '../../../src/util/tokenDigest.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import { packCommand } from '../../../src/server/stateMachine/entry/forms.js';

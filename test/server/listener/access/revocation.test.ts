@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { until } from '../../../../lab/cluster/waiting.js';
-import { digestOfToken } from '../../../../src/protocol/tokens.js';
+import { digestOfToken } from '../../../../src/util/tokenDigest.js';
 import { type ParsedValue, XmlRpcClient, type XmlRpcValue } from '../../../../src/wire/xmlrpc/index.js';
 import { bearer, GuardedServer, tokenOf } from './guardedServer.js';
 

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { mock } from 'node:test';
 import { expect } from 'chai';
 import { ConfigError } from '../../../../src/config/clusterFile.js';
-import { digestOfToken } from '../../../../src/protocol/tokens.js';
+import { digestOfToken } from '../../../../src/util/tokenDigest.js';
 import {
   digestLineOf,
   isAtLeast,
