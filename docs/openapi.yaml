@@ -406,6 +406,9 @@ paths:
               additionalProperties: false
               type: object
               properties:
+                prefix: { type: string }
+                name: { type: string }
+                noted: { type: boolean }
                 timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
       responses:
         '200':
@@ -1769,6 +1772,10 @@ components:
           default: 1000
         at: { $ref: '#/components/schemas/Moment' }
         every_change: { type: boolean, description: Skips no intermediate value. Needs history. }
+        archive:
+          type: string
+          enum: [permanent, noted]
+          description: Reads the archive too, which lacks the keys that expire.
         binary_names: { type: boolean, description: Includes the keys whose names are not valid UTF-8. }
         wait_ms:
           type: integer
@@ -1885,6 +1892,7 @@ components:
         changes: { type: integer }
         oldest: { $ref: '#/components/schemas/Revision' }
         oldest_time: { type: string }
+        archive: { $ref: '#/components/schemas/HistoryUsage' }
     HistoryStatus:
       type: object
       required: [revision, files, keys, files_for_ms]

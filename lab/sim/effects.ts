@@ -137,6 +137,7 @@ function markOfCommand(text: string): string | undefined {
     case 'offerHistory':
     case 'keepHistory':
     case 'compact':
+    case 'trimHistory':
     case 'holdHistory':
     case 'dateHistory':
     case 'dateChanges':

@@ -64,6 +64,7 @@ const LEVEL_3_MAINTENANCE = [
   'expireLeases',
   'compactForEtcd',
   'dateChanges',
+  'trimHistory',
 ] as const;
 /** The commands on the history that need one level more. */
 const LEVEL_4_COMMANDS = ['retainHistory', 'compactForEtcd', 'dateChanges'];
@@ -135,7 +136,8 @@ export class Reference {
       ? JSON.stringify(decodeCommand(entry.command))
       : entry.command;
     const effect = this.effectOf({ ...entry, command });
-    for (const history of Object.values(this.past)) history.trim();
+    for (const of of ['files', 'keys'] as const)
+      this.past[of].settle(this.level >= 7, (name) => this.recordOf(of, name));
     return effect;
   }
 
@@ -216,8 +218,7 @@ export class Reference {
       (name) => (this.deletedBy.get(name) ?? Infinity) <= command.deletedByMs,
     );
     for (const name of due) {
-      const deleted = this.past.files.changes.findLast((each) => each.name === name);
-      if (deleted !== undefined) this.past.files.compact(deleted.revision + 1);
+      if (this.past.files.budget > 0) this.past.files.compact((this.revisions.get(`file ${name}`) ?? 0) + 1);
       this.noteRemoval('files', name);
       this.forgotten.push(this.files.get(name)?.version ?? 0);
       this.files.delete(name);
@@ -231,6 +232,10 @@ export class Reference {
     switch (command.type) {
       case 'compact':
         this.past[command.of].compact(Math.min(command.revision, this.revision));
+        return 'applied';
+      case 'trimHistory':
+        if (this.level < 7) return 'refused';
+        this.past[command.of].trim(Math.min(command.revision, this.revision), command.archiveBytes);
         return 'applied';
       case 'holdHistory':
         return this.past[command.of].hold(command.revision, command.untilMs) ? 'applied' : 'refused';
@@ -378,7 +383,11 @@ export class Reference {
     if ('key' in step) return step.lease === undefined || this.leases.has(step.lease);
     const { file, restore } = step;
     if (restore === undefined || this.fileAt(file, restore)?.revision === restore) return true;
-    return restore < this.revision && this.past.files.isReadable(restore);
+    const past = this.past.files;
+    return (
+      restore < this.revision &&
+      (past.isReadable(restore) || past.isArchived(file, restore, this.fileAt(file, restore)))
+    );
   }
 
   private fileAt(name: string, revision: number): NamedRecord | undefined {

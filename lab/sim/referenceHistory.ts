@@ -2,12 +2,17 @@ import type { NamedChange, NamedRecord } from '../../src/protocol/records.js';
 import type { Revised } from '../../src/server/stateMachine/changeIndex.js';
 import type { History } from '../../src/server/stateMachine/history.js';
 import { bytesOfRecord, bytesOfValue } from '../../src/protocol/sizes.js';
+import { ReferenceArchive } from './referenceArchive.js';
 
 const CHANGE_BYTES = 96;
+const ARCHIVE_BYTES_MAX = 16 * 1024 * 1024;
+const ARCHIVE_FOR_MS = 30 * 24 * 60 * 60 * 1000;
 
 interface Change extends NamedChange {
   readonly previous: NamedRecord | undefined;
   readonly bytes: number;
+  /** Whether the name was a file or a permanent key before or after it. Unknown until its entry ends. */
+  isArchivable?: boolean;
 }
 
 /** The history of files or of keys in the reference implementation: an array of changes with whole records. */
@@ -19,12 +24,20 @@ export class ReferenceHistory {
   horizon = 0;
   /** The compaction revision that a client of etcd has set under a retention time. */
   hiddenBefore = 0;
+  archive: ReferenceArchive<Change> | undefined;
+  /** The compacted changes that the archive gets when the entry ends. No run has more than an entry can move. */
+  private moving: readonly Change[] = [];
   private forMs = 0;
   private dates: readonly (readonly [revision: number, atMs: number, afterMs?: number])[] = [];
   private held: { readonly revision: number; readonly untilMs: number } | null = null;
 
   get bytes(): number {
     return this.changes.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** The changes of the archive and of the queue. */
+  get kept(): Change[] {
+    return [...(this.archive?.changes ?? []), ...this.changes];
   }
 
   /** @param isAppend the previous list takes no space, because the next version contains it */
@@ -40,33 +53,71 @@ export class ReferenceHistory {
     if (budget === 0 || this.budget === 0) {
       this.compact(revision);
       this.horizon = revision;
+      this.archive = undefined;
     }
     this.budget = budget;
     this.forMs = forMs;
   }
 
   compact(revision: number): void {
+    this.shorten(revision);
+    this.discardArchived(revision);
+  }
+
+  /** Moves the changes before a revision to the archive, and evicts from there. */
+  trim(revision: number, archiveBytes: number): void {
+    this.shorten(revision);
+    for (const change of this.moving) if (change.isArchivable === true) this.archive?.add(change);
+    this.moving = [];
+    this.archive?.evictTo(archiveBytes);
+  }
+
+  private discardArchived(revision: number): void {
+    this.moving = this.moving.filter((each) => each.revision >= revision);
+    this.archive?.discardBefore(revision);
+    this.dates = this.dates.filter(([dated]) => dated >= (this.archive?.start ?? this.compacted));
+  }
+
+  private shorten(revision: number): void {
+    this.moving = [...this.moving, ...this.changes.filter((each) => each.revision < revision)];
     this.compacted = Math.max(this.compacted, revision);
     this.horizon = this.changes.findLast((each) => each.revision < revision)?.revision ?? this.horizon;
     this.changes = this.changes.filter((each) => each.revision >= revision);
-    this.dates = this.dates.filter(([dated]) => dated >= revision);
+    if (this.archive === undefined) this.dates = this.dates.filter(([dated]) => dated >= revision);
   }
 
-  /** Drops whole revisions, except the newest, until the budget is met. */
-  trim(): void {
+  /** Ends an entry. Compacts whole revisions, except the newest, until the budget is met. */
+  settle(hasArchive: boolean, recordOf: (name: string) => NamedRecord | undefined): void {
+    if (hasArchive && this.budget > 0) this.archive ??= new ReferenceArchive(this.compacted);
+    for (const [at, change] of this.changes.entries()) {
+      if (change.isArchivable !== undefined) continue;
+      const next = this.changes.slice(at + 1).find(({ name }) => name === change.name);
+      change.isArchivable = [
+        change.previous,
+        next === undefined ? recordOf(change.name) : next.previous,
+      ].some((record) => record !== undefined && !('lease' in record || 'ttl_ms' in record));
+    }
     for (const revision of [...new Set(this.changes.map((each) => each.revision))].slice(0, -1)) {
       const isHeld = this.held !== null && revision >= this.held.revision;
-      if (this.bytes <= (isHeld ? 2 : 1) * this.budget) return;
-      this.compact(revision + 1);
+      if (this.bytes <= (isHeld ? 2 : 1) * this.budget) break;
+      this.shorten(revision + 1);
     }
+    this.trim(0, Math.min(this.budget, ARCHIVE_BYTES_MAX));
   }
 
   isReadable(revision: number): boolean {
     return this.budget > 0 && revision >= this.compacted;
   }
 
+  /** Whether the archive proves what a file was at a revision. */
+  isArchived(name: string, revision: number, found: NamedRecord | undefined): boolean {
+    const { archive } = this;
+    if (archive === undefined || revision < archive.start) return false;
+    return revision >= (found?.revision ?? archive.oldestFor(name));
+  }
+
   hold(revision: number, untilMs: number): boolean {
-    if (!this.isReadable(revision)) return false;
+    if (this.budget === 0 || revision < (this.archive?.start ?? this.compacted)) return false;
     this.held = {
       revision: Math.min(revision, this.held?.revision ?? Infinity),
       untilMs: Math.max(untilMs, this.held?.untilMs ?? 0),
@@ -77,12 +128,31 @@ export class ReferenceHistory {
   compactForEtcd(asked: number, nowMs: number): void {
     const revision = Math.min(asked, this.changes.at(-1)?.revision ?? this.compacted);
     this.hiddenBefore = Math.max(this.hiddenBefore, revision);
+    if (this.forMs > 0) this.compact(Math.min(revision, this.expiredBefore(nowMs - this.forMs)));
+    else if (this.archive === undefined) this.compact(Math.min(revision, this.held?.revision ?? revision));
+  }
+
+  private expiredBefore(timeMs: number): number {
     const expired = this.dates.findLast(
-      ([, atMs], at) =>
-        atMs <= nowMs - this.forMs && this.dates.slice(0, at).every(([, earlierMs]) => earlierMs <= atMs),
+      ([, atMs], at) => atMs <= timeMs && this.dates.slice(0, at).every(([, earlierMs]) => earlierMs <= atMs),
     );
-    this.compact(
-      Math.min(revision, this.forMs === 0 ? revision : (expired?.[0] ?? 0), this.held?.revision ?? revision),
+    return Math.min(expired?.[0] ?? 0, this.held?.revision ?? Infinity);
+  }
+
+  /** Discards the expired changes of the archive, and most of its dates without changes if there are many. */
+  private ageArchive(nowMs: number): void {
+    const { archive, compacted } = this;
+    if (archive === undefined) return;
+    const expired = Math.min(compacted, this.expiredBefore(nowMs - (this.forMs || ARCHIVE_FOR_MS)));
+    if (archive.changes.some(({ revision }) => revision < expired)) this.discardArchived(expired);
+    const { dates } = this;
+    if (dates.filter(([dated]) => dated < compacted).length <= Math.floor(1.25 * archive.changes.length) + 64)
+      return;
+    this.dates = dates.filter(
+      ([dated], at) =>
+        at === 0 ||
+        dated >= compacted ||
+        archive.changes.some(({ revision }) => revision <= dated && revision > (dates[at - 1]?.[0] ?? 0)),
     );
   }
 
@@ -92,7 +162,8 @@ export class ReferenceHistory {
     interval?: { readonly seen: number; readonly seenAtMs: number },
   ): void {
     if (this.held !== null && this.held.untilMs <= atMs) this.held = null;
-    const isDated = (this.dates.at(-1)?.[0] ?? -1) >= (this.changes.at(-1)?.revision ?? 0);
+    this.ageArchive(interval?.seenAtMs ?? 0);
+    const isDated = (this.dates.at(-1)?.[0] ?? -1) >= (this.changes.at(-1)?.revision ?? this.compacted);
     if (this.budget === 0 || isDated) return;
     if (interval !== undefined) {
       const undated = this.changes.filter((each) => each.revision > (this.dates.at(-1)?.[0] ?? 0));
@@ -103,12 +174,14 @@ export class ReferenceHistory {
 
   /** The record that the first later change has replaced, or else the current record. */
   at(name: string, revision: number, current: NamedRecord | undefined): NamedRecord | undefined {
-    const next = this.changes.find((each) => each.name === name && each.revision > revision);
+    const next = this.kept.find((each) => each.name === name && each.revision > revision);
     return next === undefined ? current : next.previous;
   }
 
   /** Whether a server has the same settings, dates and order of changes. */
-  matches(history: Pick<History<Revised>, 'retention' | 'frozen' | 'bytes' | 'dates'>): boolean {
+  matches(
+    history: Pick<History<Revised>, 'retention' | 'frozen' | 'bytes' | 'dates' | 'archived' | 'oldestFor'>,
+  ): boolean {
     const {
       bytesMax,
       forMs,
@@ -123,6 +196,8 @@ export class ReferenceHistory {
       textOf(
         history.frozen(),
         history.bytes,
+        history.archived?.bytes,
+        this.kept.map(({ name }) => history.oldestFor({ prefix: name, isExact: true })),
         history.dates,
         bytesMax,
         forMs,
@@ -132,8 +207,10 @@ export class ReferenceHistory {
         etcdCompaction,
       ) ===
       textOf(
-        this.changes,
+        this.kept,
         this.bytes,
+        this.archive?.bytes,
+        this.kept.map(({ name }) => this.archive?.oldestFor(name) ?? this.compacted),
         this.dates,
         this.budget,
         this.forMs,

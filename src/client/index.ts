@@ -87,6 +87,8 @@ export type { JsonValue, HashList, KeyPage } from '../protocol/command.js';
 export type {
   Moment,
   VersionPage,
+  ArchivedNames,
+  ArchiveUse,
   HistoryUsage,
   HistoryStatus,
   ForgetPreview,

@@ -16,11 +16,25 @@ export const RENEWED_LEASES_MAX = 1_000;
 /** A moment in the past: a revision, or a time in ISO 8601 with its zone, such as `2026-12-01T15:00:00Z`. */
 export type Moment = number | string;
 
+/**
+ * Lets a read of the past go on into the archive, where the keys that expire are missing. With `noted`, changes without
+ * a note may be missing too, and the listing then has the next known version of their names.
+ */
+export type ArchiveUse = 'permanent' | 'noted';
+
+/** The names for which the status of an archive gives the oldest revision. By default these are all names. */
+export interface ArchivedNames {
+  readonly prefix?: string | undefined;
+  readonly name?: string | undefined;
+  /** Considers only the changes that have a note. */
+  readonly noted?: boolean | undefined;
+}
+
 /** A page of the versions of one name, newest first. A removed key appears as a record with `removed`. */
 export interface VersionPage<R extends NamedRecord = NamedRecord> {
   /**
    * `time` is a timestamp in ISO 8601, taken about a second after the write. It is absent until then, and for a write
-   * before the revision `oldest`.
+   * that the history no longer has.
    */
   readonly versions: readonly (R & { readonly time?: string })[];
   /** Whether older versions follow. Pass the last revision of this page as `before` to get them. */
@@ -44,6 +58,11 @@ export interface HistoryUsage {
   readonly oldest: number;
   /** The oldest time that can be read, in ISO 8601. */
   readonly oldest_time?: string;
+  /**
+   * The older changes of files, or of permanent keys. Its `oldest` is the oldest revision to which the requested names
+   * can be reverted. Absent if no history is kept, or if the cluster has not been upgraded to this release.
+   */
+  readonly archive?: Omit<HistoryUsage, 'archive'>;
 }
 
 /** How much history a cluster keeps. */
@@ -53,7 +72,7 @@ export interface HistoryStatus {
   readonly keys: HistoryUsage;
   /** The retention time: garbage collection keeps the versions of files for this long after they were replaced. */
   readonly files_for_ms: number;
-  /** The retention time of keys, if one is set: a compaction through the etcd API keeps their versions for this long. */
+  /** The retention time of keys, if one is set: the archive and etcd's compaction keep their versions for this long. */
   readonly keys_for_ms?: number;
 }
 

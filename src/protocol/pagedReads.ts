@@ -1,14 +1,15 @@
 // Reads that take several pages.
 import type { Attribution } from './authors.js';
-import type { Moment, VersionsAndRenames } from './history.js';
+import type { ArchiveUse, Moment, VersionsAndRenames } from './history.js';
 import type { ChangePage, NamedRecord, NameSpace, RecordOf } from './records.js';
 
-interface ListingQuery<Of extends NameSpace> {
+export interface ListingQuery<Of extends NameSpace = NameSpace> {
   readonly of: Of;
   readonly prefix?: string;
   readonly name?: string;
   readonly at: Moment | undefined;
   readonly partial?: boolean;
+  readonly archive?: ArchiveUse | undefined;
 }
 
 /** The library's `MetadataClient`, or its counterpart in the dashboard. */
@@ -58,14 +59,17 @@ export async function listRecords<Of extends NameSpace>(
 /** In pages: the records at the moment `at`, and then every later change up to the revision `until`. */
 export async function* changesSince(
   client: RecordReader,
-  query: ListingQuery<NameSpace>,
+  query: ListingQuery,
   until: number,
 ): AsyncGenerator<readonly Version[], void> {
   const feed = { ...query, everyChange: true, binaryNames: true, limit: PAGE_RECORDS };
   for (let cursor: string | undefined; ;) {
     const page = await client.getChanges({ ...feed, cursor });
-    yield page.records.filter(({ revision }) => revision <= until);
-    // The pages of the listing have the revision of `at`, and the last of them has no `more`.
+    // The pages of the listing have the revision of `at`, and the last of them has no `more`. A later version in them
+    // stands for one that is lost, and is not a change.
+    yield page.revision === query.at && query.archive === 'noted'
+      ? page.records.map((record) => ({ ...record, revision: Math.min(record.revision, page.revision) }))
+      : page.records.filter(({ revision }) => revision <= until);
     if (page.revision > until || (page.revision === until && !page.more)) return;
     ({ cursor } = page);
   }

@@ -1,22 +1,27 @@
 // The undo of a commit, which is all changes of keys with one note. A part of a commit is a state that nobody has reviewed,
 // so the undo is refused unless it can be complete.
 import { filterText, matcherOf } from '../protocol/authors.js';
+import type { Version } from '../protocol/pagedReads.js';
 import { liveRecord } from '../protocol/records.js';
 import { listedBriefly } from '../util/format.js';
 import type { HistorySource } from './historySource.js';
 import { type Comparison, contentOf, type Plan, type Scope } from './plan.js';
 import { NothingFoundError, RevertError, type RevertStore } from './store.js';
 
+/** A commit does not pause for this long. */
+const PAUSE_MS = 24 * 60 * 60 * 1000;
+
 /**
  * The revision before the commit's first change. The history keeps no notes of the changes that it has discarded, so it
- * proves where a commit began only if the scope was empty at its start, or if it holds a change of an earlier commit.
+ * proves where a commit began only if the scope was empty at its start, if it holds a change of an earlier commit, or if
+ * it begins a long pause before the commit.
  *
  * @throws RevertError
  */
 export function startOfCommit(store: RevertStore, history: HistorySource, scope: Scope): Promise<number> {
   const isSelected = matcherOf(scope);
   const { byNote = '' } = scope;
-  return history.fromOldest(async (oldest) => {
+  return history.fromOldest(async (oldest, { oldest_time: oldestTime }) => {
     let hadKeys = false;
     let hasEarlierCommit = false;
     let similar: string | undefined;
@@ -28,7 +33,8 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
           hasEarlierCommit ||= note !== '' && note !== byNote;
           if (note !== '' && note !== byNote && (note.startsWith(byNote) || byNote.startsWith(note)))
             similar = note;
-        } else if (!hadKeys || hasEarlierCommit) return revision - 1;
+        } else if (!hadKeys || hasEarlierCommit || (await followsPause(store, change, oldestTime)))
+          return revision - 1;
         else
           throw new RevertError(
             `the history begins at revision ${oldest}, and may lack the first changes with this note. Nothing was changed. ` +
@@ -44,6 +50,18 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
       );
     throw new NothingFoundError(`${problem}; see kv log --prefix`);
   });
+}
+
+async function followsPause(
+  { client }: RevertStore,
+  { name, revision }: Version,
+  since: string | undefined,
+): Promise<boolean> {
+  if (since === undefined) return false;
+  const { versions } = await client.getVersions({ of: 'keys', name, before: revision + 1, limit: 1 });
+  // A change has no time during its first second.
+  const time = versions[0]?.time;
+  return (time === undefined ? Date.now() : Date.parse(time)) - Date.parse(since) > PAUSE_MS;
 }
 
 /** @throws RevertError, which names the keys that would keep a part of the commit */

@@ -1,6 +1,12 @@
 // Reads the past of a revert from the history, and keeps it readable meanwhile.
-import type { Moment } from '../protocol/history.js';
-import { changesSince, type Listing, listRecords, type Version } from '../protocol/pagedReads.js';
+import type { ArchiveUse, HistoryUsage, Moment } from '../protocol/history.js';
+import {
+  changesSince,
+  type Listing,
+  type ListingQuery,
+  listRecords,
+  type Version,
+} from '../protocol/pagedReads.js';
 import type { Scope } from './plan.js';
 import type { Past, RevertStore } from './store.js';
 
@@ -9,6 +15,7 @@ const RENEWALS_PER_HOLD = 3;
 const HOLD_MARGINS = [0, 64, 4_096];
 
 export class HistorySource {
+  private use: Promise<ArchiveUse | undefined> | undefined;
   private renewal: ReturnType<typeof setInterval> | undefined;
 
   constructor(
@@ -26,14 +33,17 @@ export class HistorySource {
     return revision;
   }
 
-  /** Runs the work with a revision close to the oldest that the history has. */
-  async fromOldest<Result>(work: (revision: number) => Promise<Result>): Promise<Result> {
+  /** Runs the work with a revision close to the oldest that the history has for the scope. */
+  async fromOldest<Result>(
+    work: (revision: number, reach: HistoryUsage) => Promise<Result>,
+  ): Promise<Result> {
+    const { of, ...names } = this.query;
+    const use = await this.archiveUse();
     for (let attempt = 0; ; attempt += 1) {
-      const status = await this.store.client.getHistory();
+      const status = await this.store.client.getHistory(use && { ...names, noted: use === 'noted' });
+      const reach = status[of].archive ?? status[of];
       try {
-        return await work(
-          Math.min(status.revision, status[this.scope.of].oldest + (HOLD_MARGINS[attempt] ?? 0)),
-        );
+        return await work(Math.min(status.revision, reach.oldest + (HOLD_MARGINS[attempt] ?? 0)), reach);
       } catch (error) {
         this.release();
         if (this.store.kindOf(error) !== 'compacted' || attempt === HOLD_MARGINS.length - 1) throw error;
@@ -43,7 +53,7 @@ export class HistorySource {
 
   /** The revision of a moment. */
   async revisionOf(at: Moment): Promise<number> {
-    const query = { ...this.query, at, binaryNames: true, cursor: undefined, limit: 1 };
+    const query = { ...(await this.queryAt(at)), binaryNames: true, cursor: undefined, limit: 1 };
     return (await this.store.client.getChanges(query)).revision;
   }
 
@@ -55,15 +65,21 @@ export class HistorySource {
   async list(at: Moment | undefined): Promise<Listing> {
     const { client } = this.store;
     const { of, name, isPrefix } = this.scope;
-    if (isPrefix) return listRecords(client, { of, prefix: name, at });
-    const { revision, files, keys } = await client.getRecords({ [of]: [name], at });
-    const found = [...files, ...keys].filter((record) => !('removed' in record));
-    return { revision, records: new Map(found.map((record) => [name, record])) };
+    if (isPrefix) return listRecords(client, await this.queryAt(at));
+    try {
+      const { revision, files, keys } = await client.getRecords({ [of]: [name], at });
+      const found = [...files, ...keys].filter((record) => !('removed' in record));
+      return { revision, records: new Map(found.map((record) => [name, record])) };
+    } catch (error) {
+      if (this.store.kindOf(error) !== 'compacted') throw error;
+      // The archive may still show that the name was no permanent key then.
+      return listRecords(client, await this.queryAt(at));
+    }
   }
 
   /** The scope at a revision, and then its changes up to another. */
-  changes(at: number, until: number): AsyncIterable<readonly Version[]> {
-    return changesSince(this.store.client, { ...this.query, at }, until);
+  async *changes(at: number, until: number): AsyncIterable<readonly Version[]> {
+    yield* changesSince(this.store.client, await this.queryAt(at), until);
   }
 
   pastOf(listing: Listing): Past {
@@ -87,6 +103,18 @@ export class HistorySource {
       ...this.pastOf({ records, revision: at }),
       unknown: new Set(names.filter((name) => !records.has(name))),
     };
+  }
+
+  /** Undefined without an archive, because the servers may then be too old to know the option. */
+  private archiveUse(): Promise<ArchiveUse | undefined> {
+    const { of, byNote = '' } = this.scope;
+    return (this.use ??= this.store.client
+      .getHistory()
+      .then((status) => status[of].archive && (of === 'keys' && byNote !== '' ? 'noted' : 'permanent')));
+  }
+
+  private async queryAt(at: Moment | undefined): Promise<ListingQuery> {
+    return { ...this.query, at, archive: at === undefined ? undefined : await this.archiveUse() };
   }
 
   private get query(): Pick<Scope, 'of'> & ({ prefix: string } | { name: string }) {

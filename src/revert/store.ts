@@ -1,5 +1,5 @@
 // What a revert needs of its surroundings. This folder also runs in the dashboard, so it uses no API of Node.js.
-import type { HistoryStatus, Moment } from '../protocol/history.js';
+import type { ArchivedNames, HistoryStatus, Moment } from '../protocol/history.js';
 import type { Listing, RecordReader, Version } from '../protocol/pagedReads.js';
 import type {
   FileRecord,
@@ -25,7 +25,7 @@ interface RevertClient extends RecordReader {
   getRecords(
     names: Partial<Record<NameSpace, readonly string[]>> & { readonly at?: Moment | undefined },
   ): Promise<Records>;
-  getHistory(): Promise<HistoryStatus>;
+  getHistory(names?: ArchivedNames): Promise<HistoryStatus>;
   holdHistory(query: {
     readonly of: NameSpace;
     readonly prefix?: string;

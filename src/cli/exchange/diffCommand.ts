@@ -33,6 +33,7 @@ import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { KeyFile } from './keyFile.js';
 import { type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
 import {
+  archiveUseAt,
   BACKUP_HELP,
   listCluster,
   openBackup,
@@ -177,7 +178,8 @@ async function readOtherSide(
 }
 
 async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Source> {
-  const { records, revision } = await listCluster(new MetadataClient(contents.session.connection), scope, at);
+  const client = new MetadataClient(contents.session.connection);
+  const { records, revision } = await listCluster(client, scope, at, await archiveUseAt(client, at));
   return toSide(contents, records, at === undefined ? 'the cluster' : `revision ${revision}`);
 }
 

@@ -19,7 +19,14 @@ import {
 import { atOption } from '../shared/moment.js';
 import { beginExport, endExport } from './exportOutput.js';
 import { END_LINE, type ExportHeader, toExportLine } from './keyFormats.js';
-import { BACKUP_HELP, listCluster, openBackup, prefixScope, selectPermanent } from './listings.js';
+import {
+  archiveUseAt,
+  BACKUP_HELP,
+  listCluster,
+  openBackup,
+  prefixScope,
+  selectPermanent,
+} from './listings.js';
 import { SETTINGS_FORMATS, type SettingsFormat } from './settings/setting.js';
 import { settingsExport } from './settingsExport.js';
 
@@ -78,7 +85,10 @@ async function exportKeys(config: string, prefix: string, flags: Flags, command:
   if (fromBackup !== undefined)
     return exportRecords(listBackup(await openBackup(fromBackup, false, at), scope), 'the backup');
   return withMetadataClient(config, flags, async (client) =>
-    exportRecords((await listCluster(refusingDoubt(client), scope, at)).records, 'the cluster'),
+    exportRecords(
+      (await listCluster(refusingDoubt(client), scope, at, await archiveUseAt(client, at))).records,
+      'the cluster',
+    ),
   );
 }
 

@@ -1,6 +1,6 @@
 // Shows or writes the plan of an import, and prints the outcome.
 import { stepOnKey } from '../../protocol/binaryNames.js';
-import type { HistoryStatus } from '../../protocol/history.js';
+import type { ArchivedNames, HistoryStatus } from '../../protocol/history.js';
 import type { Listing } from '../../protocol/pagedReads.js';
 import { liveRecord, type Step } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
@@ -184,11 +184,12 @@ export class ImportRun {
     const now = await readHistory(this.store);
     const history = (now ?? before)?.keys;
     if (history?.bytes_max === 0) return '';
-    if (history !== undefined && history.oldest > to)
+    const name = findCommonPrefix([...this.written, ...ledger.unknown]);
+    const reach = history?.archive && (await readHistory(this.store, { prefix: name }))?.keys.archive;
+    if (((reach ?? history)?.oldest ?? 0) > to)
       return '; the history of keys is too small to undo this import';
     if (history !== undefined && history.bytes > history.bytes_max)
-      warn('warning: the history of keys is over its budget, so the undo works only until the next write');
-    const name = findCommonPrefix([...this.written, ...ledger.unknown]);
+      warn('warning: the history of keys is over its budget, so the undo may work only until the next write');
     if (now !== undefined && !(await this.mayRead(name)))
       warn(
         `warning: this token does not cover ${JSON.stringify(name)}; run the undo with one that does, or once for each of this token's prefixes in its place`,
@@ -211,6 +212,9 @@ export class ImportRun {
 const TO_UNDO = '; to undo, run: ';
 
 /** Undefined if the cluster does not answer. */
-export function readHistory({ client }: RevertStore): Promise<HistoryStatus | undefined> {
-  return client.getHistory().catch(() => undefined);
+export function readHistory(
+  { client }: RevertStore,
+  names?: ArchivedNames,
+): Promise<HistoryStatus | undefined> {
+  return client.getHistory(names).catch(() => undefined);
 }

@@ -1,8 +1,9 @@
 // The listings that `kv export`, `kv import` and `diff` work on.
 import type { FoundBackup } from '../../backup/backupAt.js';
 import { blocksText, namesUsing, SavedBlocks } from '../../backup/savedBlocks.js';
-import type { Moment } from '../../client/index.js';
+import type { MetadataClient, Moment } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
+import type { ArchiveUse } from '../../protocol/history.js';
 import { type Listing, listRecords, type RecordReader } from '../../protocol/pagedReads.js';
 import {
   CLUSTER_KEY,
@@ -27,15 +28,24 @@ export function prefixScope(of: NameSpace, name: string): Scope {
   return { of, name, isPrefix: true, deletesNewer: true };
 }
 
-/** The scope as of one revision. */
+/** The scope as of one revision. @param archive see {@link archiveUseAt} */
 export function listCluster(
   client: Pick<RecordReader, 'getChanges'>,
   { of, name }: Scope,
   at?: Moment,
+  archive?: ArchiveUse,
 ): Promise<Listing> {
   return withProgress('reading', of, (progress) =>
-    listRecords(client, { of, prefix: name, at }, (count) => progress(count, 0)),
+    listRecords(client, { of, prefix: name, at, archive }, (count) => progress(count, 0)),
   );
+}
+
+/** For a listing that needs no expiring keys. Undefined without an archive, whose servers may not know the option. */
+export async function archiveUseAt(
+  client: MetadataClient,
+  at: Moment | undefined,
+): Promise<ArchiveUse | undefined> {
+  return at === undefined ? undefined : (await client.getHistory()).keys.archive && 'permanent';
 }
 
 /** Says on stderr which moment it has found. @throws CommandError */

@@ -82,7 +82,7 @@ export async function printActivity(
     );
   else if (truncated)
     warn(
-      `the changes before revision ${oldest} have been discarded; for those, see revert --partial and --from-backup`,
+      `changes before revision ${oldest} have been discarded; for those, see revert --partial and --from-backup`,
     );
 }
 

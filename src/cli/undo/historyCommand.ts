@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   type HistoryStatus,
+  type HistoryUsage,
   type MetadataClient,
   type Moment,
   type NameSpace,
@@ -9,7 +10,7 @@ import {
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
 import { parseAge, refuseBareMinutes } from '../shared/duration.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
-import { addOutputFlags, clientCommand, print, warn, UsageError } from '../shared/command.js';
+import { addOutputFlags, clientCommand, print, terminalText, warn, UsageError } from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
 import { listHeapWarnings, viewCluster } from '../operate/statusCommand.js';
@@ -43,8 +44,12 @@ const AGE_UNITS: Units = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
 export function historyCommand(program: Command): void {
   const history = program.command('history').description('manage how much history of files and keys is kept');
   addOutputFlags(
-    clientCommand(history, 'status', 'show the size of the history, and its oldest revision'),
-  ).action((config: string, flags: Flags) => printStatus(config, flags, (client) => client.getHistory()));
+    clientCommand(history, 'status', 'show the size of the history, and how far back it can undo'),
+  )
+    .argument('[prefix]', 'show how far back the names with this prefix can be undone (default: all names)')
+    .action((config: string, prefix: string | undefined, flags: Flags) =>
+      printStatus(config, flags, (client) => client.getHistory({ prefix }), prefix),
+    );
   addOutputFlags(
     clientCommand(
       history,
@@ -66,7 +71,7 @@ export function historyCommand(program: Command): void {
     )
     .option(
       '--keys-for <age>',
-      'the retention time of keys only; a compaction through the etcd API keeps replaced versions for this long',
+      'the retention time of keys only; the archive and a compaction through the etcd API keep replaced versions for this long',
       parseRetention,
     )
     .action(async (config: string, flags: KeepFlags) => {
@@ -130,35 +135,53 @@ function printStatus(
   config: string,
   { timeout, output }: Flags,
   call: (client: MetadataClient) => Promise<HistoryStatus>,
+  prefix = '',
 ): Promise<void> {
   return withMetadataClient(config, { timeout }, async (client) => {
     const status = await call(client);
-    print(output === 'json' ? JSON.stringify(status) : statusText(status));
+    print(output === 'json' ? JSON.stringify(status) : statusText(status, prefix));
   });
 }
 
-function statusText(status: HistoryStatus): string {
-  const rows = (['files', 'keys'] as const).map((of) => {
-    const { bytes_max: budget, bytes, changes, oldest, oldest_time: time = '-' } = status[of];
-    return budget === 0
-      ? [of, 'off']
-      : [
-          of,
-          withUnit(budget, SIZE_UNITS),
-          withUnit(bytes, SIZE_UNITS),
-          String(changes),
-          String(oldest),
-          time,
-        ];
+function statusText(status: HistoryStatus, prefix: string): string {
+  const spaces = ['files', 'keys'] as const;
+  const rows = spaces.flatMap((of) => {
+    const { bytes_max: budget, archive } = status[of];
+    if (budget === 0) return [[of, 'off']];
+    return [rowOf(of, status[of]), ...(archive === undefined ? [] : [rowOf(`archived ${of}`, archive)])];
   });
-  const retention = (forMs: number, command: string): string =>
-    forMs === 0 ? `none, so ${command} discards all replaced versions` : withUnit(forMs, AGE_UNITS);
+  const reaches = spaces.flatMap((of) => {
+    const { bytes_max: budget, oldest, oldest_time: time } = status[of].archive ?? status[of];
+    const names = prefix === '' ? `all ${of}` : `the ${of} under ${terminalText(JSON.stringify(prefix))}`;
+    return budget === 0
+      ? []
+      : `${names} can be reverted back to revision ${oldest}${time ? ` (${time})` : ''}`;
+  });
+  const retention = (forMs: number, otherwise: string): string =>
+    forMs === 0 ? `none, so ${otherwise}` : withUnit(forMs, AGE_UNITS);
+  const forKeys =
+    status.keys.archive === undefined
+      ? 'etcdctl compact discards all replaced versions'
+      : 'the archive keeps replaced versions for up to 30d';
   return [
     table(['HISTORY', 'BUDGET', 'USED', 'CHANGES', 'OLDEST REVISION', 'OLDEST TIME'], rows),
     `current revision: ${status.revision}`,
-    `retention time of files: ${retention(status.files_for_ms, 'blocks gc --discard-versions')}`,
-    `retention time of keys: ${retention(status.keys_for_ms ?? 0, 'etcdctl compact')}`,
+    `retention time of files: ${retention(status.files_for_ms, 'blocks gc --discard-versions discards all replaced versions')}`,
+    `retention time of keys: ${retention(status.keys_for_ms ?? 0, forKeys)}`,
+    ...reaches,
   ].join('\n');
+}
+
+function rowOf(title: string, usage: HistoryUsage): string[] {
+  const { bytes_max: budget, bytes, changes, oldest, oldest_time: time = '-' } = usage;
+  return [
+    title,
+    withUnit(budget, SIZE_UNITS),
+    withUnit(bytes, SIZE_UNITS),
+    String(changes),
+    String(oldest),
+    time,
+  ];
 }
 
 function withUnit(amount: number, units: Units): string {

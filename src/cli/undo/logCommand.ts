@@ -72,7 +72,7 @@ async function printVersions(
   const rows: [Attribution, ...string[]][] = [];
   const matches = matcherOf(filter);
   // A version has no time if it is very new, or older than the history.
-  const oldest = typeof since === 'number' ? since + 1 : await source.oldest(of);
+  const oldest = typeof since === 'number' ? since + 1 : await source.oldest(of, name);
   let isFound = false;
   for await (const version of source.versions(of, name, since)) {
     const { revision, time } = version;

@@ -15,7 +15,7 @@ export interface LogSource {
   activity(query: Omit<Parameters<typeof recordedActivity>[1], 'warn'>): Activity | Promise<Activity>;
   versions(of: NameSpace, name: string, since: Moment): AsyncIterable<Version> | Iterable<Version>;
   /** The versions before this revision have no time. */
-  oldest(of: NameSpace): number | Promise<number>;
+  oldest(of: NameSpace, name: string): number | Promise<number>;
   /** See {@link otherSpaceHint}. */
   hint(scope: Pick<Scope, 'of' | 'name' | 'isPrefix'>, remedy: string): string | Promise<string>;
 }
@@ -28,7 +28,10 @@ export function historySource(client: MetadataClient): LogSource {
       return client.getActivity(query);
     },
     versions: (of, name) => versionsOf(client, of, name),
-    oldest: async (of) => (await client.getHistory())[of].oldest,
+    oldest: async (of, name) => {
+      const { oldest, archive } = (await client.getHistory())[of];
+      return (archive && (await client.getHistory({ name }))[of].archive?.oldest) ?? oldest;
+    },
     hint: (scope, remedy) => otherSpaceHint(client, scope, remedy),
   };
 }

@@ -1,4 +1,4 @@
-import type { GrantedLease, HistoryStatus, VersionPage } from '../../protocol/history.js';
+import type { ArchivedNames, GrantedLease, HistoryStatus, VersionPage } from '../../protocol/history.js';
 import type {
   ChangePage,
   NameSpace,
@@ -96,8 +96,8 @@ export class RecordCalls {
     return this.read('/versions', query, options);
   }
 
-  getHistory(options: OperationOptions): Promise<HistoryStatus> {
-    return this.read('/history', {}, options);
+  getHistory({ prefix, name, noted, ...options }: OperationOptions & ArchivedNames): Promise<HistoryStatus> {
+    return this.read('/history', { prefix, name, noted }, options);
   }
 
   holdHistory(query: object, options: OperationOptions): Promise<{ revision: number; for_ms: number }> {

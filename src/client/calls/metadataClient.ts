@@ -1,6 +1,8 @@
 import type { Activity } from '../../protocol/activity.js';
 import type {
   GrantedLease,
+  ArchivedNames,
+  ArchiveUse,
   HistorySettings,
   HistoryStatus,
   LeasePage,
@@ -96,12 +98,14 @@ export class MetadataClient {
    *
    * With `partial`, `at` may be a revision that is older than the history. The listing then contains the oldest known
    * version of each name. A record whose revision is at most `at` was current at `at`; for all other names, the state
-   * at `at` is unknown.
+   * at `at` is unknown. With `archive`, `at` may be as old as the archive; see {@link getHistory}.
    *
    * @throws {@link ClientError} for which {@link isCursorRefused} is true if the caller must list again
    */
   async getChanges<Of extends NameSpace>(
-    query: ChangeQuery<Of> & OneName & HistoryQuery & { readonly partial?: boolean | undefined },
+    query: ChangeQuery<Of> &
+      OneName &
+      HistoryQuery & { readonly partial?: boolean | undefined; readonly archive?: ArchiveUse | undefined },
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
     const { prefix, name = prefix, ...others } = requireObject(query, "{ of: 'keys' }");
@@ -207,8 +211,8 @@ export class MetadataClient {
     return this[RECORDS].read('/history/preview-forget', { seconds: Math.ceil(olderThanMs / 1000) }, options);
   }
 
-  /** Reads the budget, the size and the oldest revision of the history of files, and of keys. */
-  async getHistory(options: OperationOptions = {}): Promise<HistoryStatus> {
+  /** Reads the budget, the size and the oldest revision of the history of files, and of keys, and of their archives. */
+  async getHistory(options: OperationOptions & ArchivedNames = {}): Promise<HistoryStatus> {
     return this[RECORDS].getHistory(options);
   }
 
@@ -314,7 +318,7 @@ makeMethodsStrict(MetadataClient.prototype, {
   watch: [1],
   lock: [2, ['ttlMs', 'value', 'onWait', 'onRenewal', 'fair']],
   deletePrefix: [2, ['all']],
-  getHistory: [1, []],
+  getHistory: [1, ['prefix', 'name', 'noted']],
   getVersions: [2, []],
   getActivity: [2, []],
   previewForget: [2, []],

@@ -179,7 +179,10 @@ export class MemoryAccount {
 
   private get budgetBytes(): number {
     const { files, keys } = this.parts.state;
-    return files.history.retention.bytesMax + keys.history.retention.bytesMax;
+    return [files, keys].reduce(
+      (sum, { history }) => sum + history.retention.bytesMax + (history.archived?.bytesMax ?? 0),
+      0,
+    );
   }
 
   private get stateBytes(): number {

@@ -5,6 +5,8 @@ import type { HistorySummary } from '../stateMachine/history.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { DiskLimit } from '../storage/diskLimit.js';
 
+const ALL = { prefix: '' };
+
 type Limit = Pick<DiskLimit, 'historyBytesMax' | 'hasCompacted'>;
 
 /** The histories whose budget, or room on the disk or in memory, does not cover their retention time or soon will not. */
@@ -37,19 +39,24 @@ function hasDefaults({ files, keys }: ServiceState): boolean {
 }
 
 function isCutByBudget(history: HistorySummary): boolean {
-  return history.retention.compactedByBudget && isTooYoung(history);
+  const { archived, retention } = history;
+  const isCut =
+    archived === undefined ? retention.compactedByBudget : history.oldestFor(ALL) > archived.start;
+  return isCut && isTooYoung(history);
 }
 
 function isTooYoung(history: HistorySummary): boolean {
-  const { forMs, compactionRevision } = history.retention;
+  const { forMs } = history.retention;
   const nowMs = Date.now();
-  return Math.max(0, nowMs - (history.timeOf(compactionRevision) ?? nowMs)) < forMs;
+  return Math.max(0, nowMs - (history.timeOf(history.oldestFor(ALL)) ?? nowMs)) < forMs;
 }
 
 /** Once half of the space is used, the rate of the newer half of the changes predicts how long the whole space lasts. */
 function fillsTooFast(history: HistorySummary, bytesMax: number): boolean {
-  const { bytes, medianRevision = 0, retention } = history;
-  if (2 * bytes <= bytesMax) return false;
+  const { bytes, medianRevision = 0, retention, archived } = history;
+  // Keys that expire fill only the queue.
+  if (2 * bytes <= bytesMax || (archived !== undefined && 2 * archived.bytes <= archived.bytesMax))
+    return false;
   const halfMs = Math.max(0, Date.now() - (history.timeOf(medianRevision) ?? Infinity));
   return (2 * halfMs * bytesMax) / bytes < retention.forMs;
 }

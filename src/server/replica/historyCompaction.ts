@@ -41,12 +41,22 @@ export function historyCompactor(
 
 /** Each history may keep half of `keptBytes`, and whatever the other history leaves unused. */
 export function shareOfHistory(state: ServiceState, of: NameSpace, keptBytes: number): number {
-  const otherBytes = state.historyBytes - state[of].history.bytes;
+  const otherBytes = state.historyBytes - state[of].history.totalBytes;
   return Math.max(keptBytes / 2, keptBytes - otherBytes);
 }
 
 function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): Command | undefined {
-  const excessBytes = state[of].history.bytes - shareOfHistory(state, of, keptBytes);
+  const { bytes, totalBytes, archived } = state[of].history;
+  const shareBytes = Math.floor(shareOfHistory(state, of, keptBytes));
+  if (totalBytes <= shareBytes) return undefined;
+  // An archive may keep a quarter, and whatever the queue leaves unused.
+  const archiveBytes = Math.min(
+    archived?.bytesMax ?? 0,
+    Math.max(Math.floor(shareBytes / 4), shareBytes - bytes),
+  );
+  const excessBytes = bytes + archiveBytes - shareBytes;
   const revision = excessBytes <= 0 ? undefined : revisionThatFrees(state, of, excessBytes);
-  return revision === undefined ? undefined : { type: 'compact', of, revision };
+  if (archived === undefined) return revision === undefined ? undefined : { type: 'compact', of, revision };
+  if (revision === undefined && archived.bytes <= archiveBytes) return undefined;
+  return { type: 'trimHistory', of, revision: revision ?? 0, archiveBytes };
 }

@@ -36,7 +36,9 @@ export function historyDater(
     const next = { ...seen, revision: Math.max(seen.revision, state.revisions.current), atMs: earliestMs };
     const coversWrites = isStopping && hasUnappliedEntries(replica);
     const histories = [state.files.history, state.keys.history];
-    if (!histories.some((history) => history.needsDate(latestMs) || (coversWrites && history.isKept))) {
+    if (
+      !histories.some((history) => history.needsDate(latestMs, seen.atMs) || (coversWrites && history.isKept))
+    ) {
       seen = next;
       return;
     }

@@ -4,11 +4,11 @@ import type { Activity } from '../../protocol/activity.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Revised } from '../stateMachine/changeIndex.js';
-import { type Change, historyOf } from '../stateMachine/history.js';
+import { type Change, type History, historyOf, type Life } from '../stateMachine/history.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import { CHANGES_PER_SLICE, requireReadable } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { type ActivityQuery, BurstFinder, type Life } from './bursts.js';
+import { type ActivityQuery, BurstFinder, type LinkedChange } from './bursts.js';
 import type { Reserve } from './keyView.js';
 
 /** For each change, a summary in progress holds a reference, and may hold the name in a burst. */
@@ -39,7 +39,7 @@ export function* activityOf(
   const changes = history.frozen();
   const finder = new BurstFinder(query, (revision) => history.timeOf(revision), prefixes);
   const add = (change: Change<Stored>): boolean =>
-    finder.add(change, change.revision > after, () => [
+    finder.add(withLinks(history, change, prefixes), change.revision > after, () => [
       lifeOf(change.previous),
       lifeOf(history.writtenBy(change)),
     ]);
@@ -49,13 +49,31 @@ export function* activityOf(
   caller.onHangUp(() => (changes.length = 0));
   for (let change = changes.pop(); change !== undefined && !isComplete; change = changes.pop()) {
     if (changes.length % CHANGES_PER_SLICE === 0) yield;
-    // The links of a change that was compacted during a pause are gone.
-    if (change.revision < history.retention.compactionRevision) break;
-    isComplete = !add(change);
+    // A change that has left during a pause has lost its links.
+    const kept = change.copy ?? change;
+    if (!kept.hasLeft) isComplete = !add(kept);
   }
   if (finder.warning !== undefined) warn?.(finder.warning);
-  const { compactionRevision: oldest, completeAfter } = history.retention;
-  return { ...finder.result(oldest), oldest, truncated: !isComplete && completeAfter < oldest };
+  const { archive, retention } = history;
+  const start = archive?.start ?? retention.compactionRevision;
+  const oldest = prefixes.reduce((max, prefix) => Math.max(max, history.oldestFor({ prefix })), start);
+  const isCut = archive === undefined ? retention.completeAfter < start : archive.isCut || oldest > start;
+  // A busy name may have lost changes that are newer than the listed ones of other names.
+  const truncated = isCut && (!isComplete || oldest > Math.max(start, after));
+  return { ...finder.result(start), oldest, truncated };
+}
+
+/** Joins the chain of a name in the archive to its chain in the queue. */
+function withLinks(
+  history: History<Stored>,
+  change: Change<Stored>,
+  prefixes: readonly string[],
+): LinkedChange {
+  const { name, earlier, later } = change;
+  const { archive } = history;
+  if (!archive?.size || (earlier && later) || !prefixes.some((each) => name.startsWith(each))) return change;
+  if ('position' in change) return { ...change, later: later ?? history.firstInQueue(name) };
+  return { ...change, earlier: earlier ?? archive.tree.newestOf(name) };
 }
 
 function lifeOf(record: Stored | undefined): Life {

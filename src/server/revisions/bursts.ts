@@ -5,6 +5,7 @@ import { type Attribution, type AuthorFilter, matcherOf } from '../../protocol/a
 import type { Moment } from '../../protocol/history.js';
 import type { NamedChange, NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry, folderOf } from '../../protocol/treeNames.js';
+import type { Life } from '../stateMachine/history.js';
 import type { SharedAuthor } from '../stateMachine/historyAuthors.js';
 
 /** A name changes frequently if it has this many further changes within the time. A longer pause ends such a burst. */
@@ -27,9 +28,6 @@ export interface LinkedChange extends NamedChange {
   earlier?: LinkedChange | undefined;
   readonly later?: LinkedChange | undefined;
 }
-
-/** What a name is before or after a change. `deleted` includes a name that never existed. */
-export type Life = 'deleted' | 'expiring' | 'permanent';
 
 /**
  * Takes changes from the newest backwards. A burst that has been begun is followed to its first change even beyond `since`

@@ -15,7 +15,7 @@ import type { SortedKeys } from '../stateMachine/sortedKeys.js';
 /** The time by which the oldest change was made. Undefined if there is none, or if it has no timestamp yet. */
 export function timeOfOldestChange(state: ServiceState, of: NameSpace): number | undefined {
   const history = historyOf(state[of]);
-  const [oldest] = history.changesFrom(0);
+  const [oldest] = history.keptFrom(0);
   return oldest && history.timeOf(oldest.revision);
 }
 
@@ -32,7 +32,7 @@ export function revisionThatFrees(state: ServiceState, of: NameSpace, bytes: num
 /** The old versions of files, without tombstones, that a compaction at this revision discards. */
 export function versionsBefore(files: TableWithHistory<StoredFile>, revision: number): number {
   let count = 0;
-  for (const change of historyOf(files).changesFrom(0)) {
+  for (const change of historyOf(files).keptFrom(0)) {
     if (change.revision >= revision) break;
     if (change.previous !== undefined && !isTombstone(change.previous.hashList)) count += 1;
   }
@@ -48,7 +48,7 @@ export function versionsReplacedAfter(
   const versions: ReplacedVersions['versions'][number][] = [];
   let last = after;
   let bytes = 0;
-  for (const change of historyOf(files).changesFrom(after + 1)) {
+  for (const change of historyOf(files).keptFrom(after + 1)) {
     const { name, revision, previous } = change;
     if (bytes >= PAGE_BYTES && revision > last) return { versions, next: last };
     if (previous !== undefined && !isTombstone(previous.hashList))
@@ -90,5 +90,5 @@ export function prepareRemovedKeys({ keys }: ServiceState): boolean {
 
 /** The keys that no longer exist. Includes those whose changes are compacted, but not yet freed. */
 export function removedKeys({ keys }: ServiceState): Pick<SortedKeys, 'within'> {
-  return historyOf(keys).removedNames;
+  return { within: (...query) => historyOf(keys).removedWithin(...query) };
 }

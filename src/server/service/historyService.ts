@@ -20,6 +20,7 @@ import { activityOf } from '../revisions/activity.js';
 import { allChangesPage, type ChangesPosition } from '../revisions/allChanges.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
 import { UnreadChanges } from '../revisions/unreadChanges.js';
+import type { Names } from '../stateMachine/archive.js';
 import { type ChangeQuery, selectorOf } from '../stateMachine/changeFeed.js';
 import { revisionSurelyBefore } from '../stateMachine/historyDates.js';
 import {
@@ -27,7 +28,7 @@ import {
   versionPage,
   historyStatusOf,
   revisionOfMoment,
-  requireReadable,
+  requireArchived,
   bytesForRevert,
   notKept,
   renamedFrom,
@@ -118,10 +119,13 @@ export class HistoryService {
     return previewForget(this.replica, ageMs);
   }
 
-  async status(context: RequestContext): Promise<HistoryStatus> {
+  /** Where the caller may not read the names, an archive answers for all names. */
+  async status(context: RequestContext, names: Names = { prefix: '' }): Promise<HistoryStatus> {
     requireAnyPrefix(context, 'read');
     await this.log.linearizableRead(context);
-    return historyStatusOf(this.replica.state);
+    return historyStatusOf(this.replica.state, (of) =>
+      permits(context.principal, 'read', of, names.prefix) ? names : { prefix: '' },
+    );
   }
 
   async keep({ keys_for_ms, ...settings }: HistorySettings, context: RequestContext): Promise<HistoryStatus> {
@@ -168,7 +172,8 @@ export class HistoryService {
     const isSelected = selectorOf({ prefix, isExact });
     await requireCertainTime(state, of, isSelected, at, context);
     const revision = revisionOfMoment(state, [of], at);
-    requireReadable(state, of, revision);
+    // The revert of a commit needs only the changes with a note. Its reads check whatever else is needed.
+    requireArchived(state, of, revision, { prefix, isExact, isNoted: of === 'keys' });
     const { bytesMax, hold } = state[of].history.retention;
     // A revert that is resumed has passed this check, and its own writes must not count twice.
     const bytes =

@@ -176,7 +176,7 @@ export class KeyRangeService {
     }
   }
 
-  /** Discards the versions that were replaced before a revision. Those within the retention time are only hidden. */
+  /** Hides the versions that were replaced before a revision, and discards those that are past a retention time. */
   async compact(revision: number, context: RequestContext): Promise<void> {
     requireName(context, 'write', 'keys', '');
     const { state } = this.replica;
@@ -186,10 +186,11 @@ export class KeyRangeService {
         ? 'compacted'
         : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
-    const { forMs, hold } = state.keys.history.retention;
+    const { archived, retention } = state.keys.history;
+    const { forMs, hold } = retention;
     await this.log.proposeIdempotent(
-      // Without a retention time or a hold both commands discard the same, but `compact` also hides it from a backup.
-      forMs === 0 && hold !== null
+      // Without an archive and a retention time, `compactForEtcd` discards the same as `compact`, except for held versions.
+      forMs === 0 && hold !== null && archived === undefined
         ? { type: 'compact', of: 'keys', revision }
         : { type: 'compactForEtcd', revision, atMs: this.replica.wallClock.now().earliestMs },
       context,

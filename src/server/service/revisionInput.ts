@@ -15,6 +15,7 @@ import {
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { ChangesPosition } from '../revisions/allChanges.js';
 import type { ActivityQuery } from '../revisions/bursts.js';
+import type { Names } from '../stateMachine/archive.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isWholeNumber } from '../stateMachine/revisions.js';
@@ -70,12 +71,16 @@ export function checkChangeQuery({
   every_change,
   binary_names,
   partial,
+  archive = null,
 }: JsonObject): ChangeQuery {
   const cursor = given ?? undefined;
   if (cursor !== undefined && (typeof cursor !== 'string' || cursor.length > CURSOR_CHARS_MAX))
     throw new InputError('cursor must be the cursor of the previous page; omit it to begin a listing');
+  if (archive !== null && archive !== 'permanent' && archive !== 'noted')
+    throw new InputError('archive must be "permanent" or "noted"');
   const query = {
     of: checkSpace(of),
+    archive: archive ?? undefined,
     at: optional(at, checkMoment),
     isEveryChange: checkFlag('every_change', every_change),
     isPartial: checkFlag('partial', partial),
@@ -256,4 +261,9 @@ export function checkLeaseId(id: unknown): string {
   if (!isLeaseId(id))
     throw new InputError('the id of a lease must be the string of digits that its grant has returned');
   return id;
+}
+
+/** The options of `gethistory`. @throws InputError */
+export function checkArchivedNames({ prefix = null, name = null, noted }: JsonObject): Names {
+  return { ...checkChangeQuery({ of: 'keys', prefix, name }), isNoted: checkFlag('noted', noted) };
 }

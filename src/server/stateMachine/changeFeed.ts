@@ -1,6 +1,6 @@
 // Reads by revision: the records of given names, and the pages of a listing that continues as a change feed.
 import { isBinaryName } from '../../protocol/binaryNames.js';
-import type { Moment } from '../../protocol/history.js';
+import type { ArchiveUse, Moment } from '../../protocol/history.js';
 import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../protocol/records.js';
 import { completed, type Sliced } from '../../util/slices/sliced.js';
 import type { IndexNeed, Revised } from './changeIndex.js';
@@ -9,6 +9,7 @@ import { type Change, historyOf } from './history.js';
 import {
   CHANGES_PER_SLICE,
   revisionOfMoment,
+  requireArchived,
   requireReadable,
   everyChangeAfter,
   PAGE_BYTES,
@@ -44,6 +45,7 @@ export interface ChangeQuery {
   readonly isEveryChange?: boolean | undefined;
   /** Accepts a revision before the history, and then lists the oldest known version of each name. */
   readonly isPartial?: boolean | undefined;
+  readonly archive?: ArchiveUse | undefined;
   /** Includes the keys whose names are not valid UTF-8. */
   readonly withBinary?: boolean | undefined;
   /**
@@ -121,7 +123,7 @@ function historyPage(
   cursor: Cursor | undefined,
   timeline: string,
 ): Selection {
-  const { of, isEveryChange = false } = query;
+  const { of, archive, isEveryChange = false } = query;
   const { current } = state.revisions;
   const since =
     cursor === undefined
@@ -130,7 +132,11 @@ function historyPage(
   const isListing = cursor === undefined || cursor.after !== undefined;
   const { isKept, retention } = state[of].history;
   if (query.isPartial === true && !isEveryChange) requirePartlyReadable(state, of, since);
-  else if (isListing || !isKept || since < retention.completeAfter) requireReadable(state, of, since);
+  else if (isListing || !isKept || since < retention.completeAfter) {
+    // No file expires, so the archive has whole listings of files.
+    if (archive === undefined && (of === 'keys' || isEveryChange)) requireReadable(state, of, since);
+    else requireArchived(state, of, since, { ...query, isNoted: archive === 'noted' });
+  }
   const page = new PageBuilder(state, query);
   const after = isListing ? page.addPastNames(since, cursor?.after) : undefined;
   // The listing ends on a page of its own, so that the reader can tell it from the changes.
@@ -219,18 +225,18 @@ class PageBuilder {
   /** Like {@link addNames}, at a past revision. Returns the last name that was visited if the page is full. */
   addPastNames(revision: number, after: string | undefined): string | undefined {
     const { state } = this;
-    const { of, prefix, isExact = false, withBinary = false } = this.query;
+    const { of, prefix, archive, isExact = false, withBinary = false } = this.query;
     const names = isExact
       ? [prefix]
       : mergedNames(
           state.changes[of].namesAfter(prefix, after, withBinary),
-          historyOf(state[of]).removedNames.after(prefix, after, withBinary),
+          historyOf(state[of]).removedWithin([prefix], after, withBinary),
         );
     let last = after;
     let skipped = 0;
     for (const name of names) {
       if (this.isFull || skipped === SKIPPED_MAX) return last;
-      const version = nearestVersion(state, of, name, revision);
+      const version = nearestVersion(state, of, name, revision, archive !== undefined);
       if (version.exists) this.add(version.record(), version.bytes);
       else skipped += 1;
       last = name;

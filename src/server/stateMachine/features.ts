@@ -22,6 +22,8 @@ export const LEVEL_OF = {
   attachments: 6,
   /** The clients' tokens, and the digests of revoked ones. */
   tokens: 7,
+  /** The archive of each history, and a compaction through the etcd API that only hides versions. */
+  archive: 7,
 } as const;
 
 /** The level in whose form a backup is written. A backup consists of lines of text, so it has no attachments. */

@@ -150,7 +150,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
         ? liveFile(version, hashList, revision)
         : new DeletedFile(version, hashList, deletion, revision);
     this.track(name, true);
-    if (this.past.isKept) this.past.add(name, revision ?? 0, this.files.get(name), true);
+    if (this.past.isKept) this.past.add(name, revision ?? 0, this.files.get(name), 'permanent');
     this.files.set(name, record);
     this.updateList(name, record);
     this.onChange?.(name);

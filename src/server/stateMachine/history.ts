@@ -1,5 +1,6 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
+import { Archive, ARCHIVE_BYTES_MAX, ARCHIVE_FOR_MS, type Names } from './archive.js';
 import type { AuthorText } from './entry/author.js';
 import type { Revised } from './changeIndex.js';
 import { estimatePadding, type Footprint } from './footprint.js';
@@ -7,7 +8,7 @@ import { HistoryAuthors, type SharedAuthor } from './historyAuthors.js';
 import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import { bytesOfRecord, CHANGE_BYTES } from '../../protocol/sizes.js';
-import { SortedKeys, workOf } from './sortedKeys.js';
+import { mergedNames, SortedKeys, workOf } from './sortedKeys.js';
 import { firstOf } from './sortedSet.js';
 
 /** A few milliseconds of work. Each entry frees a slice, which is more names than an entry can create. */
@@ -15,6 +16,11 @@ const CHANGES_PER_SLICE = 4_000;
 const LINKS_PER_SLICE = 500;
 /** Bounds the work of the reader that comes first. A history with the default budget has fewer changes. */
 const UNLINKED_MAX = 100_000;
+/** How many changes each entry moves to the archive: as many as a transaction can add. Replicated. */
+const MOVES_PER_ENTRY = 10_000;
+
+/** What a name is before or after a change. `deleted` includes a name that never existed. */
+export type Life = 'deleted' | 'expiring' | 'permanent';
 
 /** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
 export interface Change<Stored> extends NamedChange {
@@ -25,11 +31,17 @@ export interface Change<Stored> extends NamedChange {
   readonly bytes: number;
   /** False for a removal. After loading a snapshot this is right only for a name's last change; use `writtenBy`. */
   readonly exists: boolean;
+  /** Whether it wrote a file, or a key without a lease and a time to live. */
+  isPermanent: boolean;
   /** The bytes of a removed name, if they are known. */
   readonly nameBytes: ByteString | undefined;
   /** Undefined if no author was recorded. */
   by: SharedAuthor | undefined;
   isLinked: boolean;
+  /** True once the change was discarded, or copied to the archive. It may still be in memory. */
+  hasLeft: boolean;
+  /** Its copy in the archive. */
+  copy: Change<Stored> | undefined;
   /** The adjacent changes of the same name. */
   earlier: Change<Stored> | undefined;
   later: Change<Stored> | undefined;
@@ -39,7 +51,7 @@ export interface Change<Stored> extends NamedChange {
 export interface Retention {
   /** The budget; 0 while no history is kept. */
   readonly bytesMax: number;
-  /** The retention time: how long garbage collection, or a compaction by a client of etcd, keeps a replaced version. */
+  /** The retention time: how long the archive, garbage collection and etcd's compaction keep a replaced version. */
   readonly forMs: number;
   /** The compaction revision. All changes from this revision on are kept. */
   readonly compactionRevision: number;
@@ -70,6 +82,8 @@ const NO_RETENTION: Retention = {
 export interface Versioned<Stored> {
   readonly current: (name: string) => Stored | undefined;
   readonly bytesOf: (name: string, record: Stored) => number;
+  /** Absent for files, which never expire. */
+  readonly expires?: (record: Stored) => boolean;
 }
 
 /** The figures of a history that are the same on every server. */
@@ -78,7 +92,10 @@ export type ReplicatedFigures = Pick<
   | 'retention'
   | 'isKept'
   | 'bytes'
+  | 'totalBytes'
   | 'size'
+  | 'archived'
+  | 'oldestFor'
   | 'lastRevision'
   | 'medianRevision'
   | 'etcdStart'
@@ -92,7 +109,7 @@ export type ReplicatedFigures = Pick<
 export type ReplicatedHistory<Stored extends Revised> = ReplicatedFigures &
   Pick<
     History<Stored>,
-    'at' | 'knows' | 'keep' | 'markChosen' | 'compact' | 'compactForEtcd' | 'hold' | 'date'
+    'at' | 'knows' | 'keep' | 'markChosen' | 'compact' | 'compactForEtcd' | 'trim' | 'hold' | 'date'
   >;
 
 /** What the state shows of a history to the rest of the server: figures, but no changes and no way to alter it. */
@@ -118,6 +135,9 @@ export function historyOf(table: TableWithHistory<Revised>): History<Revised> {
  * The recent changes of the files, or of the keys: a queue in the order of revisions, with a chain for each name. A
  * read at a past revision is the current state with the later changes undone.
  *
+ * From feature level 7 on, a compacted change of a file or of a permanent key moves on to the {@link Archive}. Watchers,
+ * backups and the etcd API need every change, so they read only the queue.
+ *
  * The chains are derived from the queue. They are built for readers and in the background, so that a write only appends.
  *
  * The local part (the compacted changes that are still in memory, the chains and the pins) differs between servers. It
@@ -134,14 +154,18 @@ export class History<Stored extends Revised> {
   private erasedThrough = 0;
   private retainedBytes = 0;
   private paddingBytes = 0;
+  private kept: Archive<Stored> | undefined;
+  /** The size of the compacted changes that are waiting to move to the archive. */
+  private movingBytes = 0;
   /** For each reader of a frozen copy: its last revision, and the size of its changes that were released since. */
   private readonly pins = new Set<{ readonly revision: number; bytes: number }>();
   private readonly authors = new HistoryAuthors();
   private readonly removed = new SortedKeys();
   private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
-  /** The changes before `head` are compacted, and those before `freed` are also unlinked. */
+  /** The changes before `head` are compacted. Those before `moved` have also left, and those before `freed` are unlinked. */
   private queue: (Change<Stored> | undefined)[] = [];
   private head = 0;
+  private moved = 0;
   private freed = 0;
   /** The changes from here on are not in the chains yet. */
   private linked = 0;
@@ -159,6 +183,28 @@ export class History<Stored extends Revised> {
 
   get retention(): Retention {
     return this.state;
+  }
+
+  get archive(): Archive<Stored> | undefined {
+    return this.kept;
+  }
+
+  /** The figures of the archive, including the changes that are moving there. */
+  get archived(): (Pick<Archive<Stored>, 'start' | 'bytes' | 'size'> & { bytesMax: number }) | undefined {
+    const { kept } = this;
+    return (
+      kept && {
+        start: kept.start,
+        bytes: kept.bytes + this.movingBytes,
+        size: kept.size + this.head - this.moved,
+        bytesMax: Math.min(this.state.bytesMax, ARCHIVE_BYTES_MAX),
+      }
+    );
+  }
+
+  /** The oldest revision at which the files or the permanent keys with these names can be read. */
+  oldestFor(names: Names): number {
+    return this.kept?.oldestFor(names) ?? this.state.compactionRevision;
   }
 
   /** The beginning of the history as the etcd API shows it. */
@@ -183,15 +229,26 @@ export class History<Stored extends Revised> {
     return this.state.bytesMax > 0;
   }
 
+  /** The size of the queue. */
   get bytes(): number {
     return this.total + this.authors.bytes;
+  }
+
+  /** The size of the queue and the archive. */
+  get totalBytes(): number {
+    return this.bytes + this.movingBytes + (this.kept?.bytes ?? 0);
   }
 
   /** Includes the changes that are compacted but still retained. */
   get footprint(): Footprint {
     let pinnedBytes = 0;
     for (const { bytes } of this.pins) pinnedBytes += bytes;
-    return { bytes: this.retainedBytes + this.authors.bytes, pinnedBytes, paddingBytes: this.paddingBytes };
+    const { bytes = 0, paddingBytes = 0 } = this.kept ?? {};
+    return {
+      bytes: this.retainedBytes + this.authors.bytes + bytes,
+      pinnedBytes,
+      paddingBytes: this.paddingBytes + paddingBytes,
+    };
   }
 
   get size(): number {
@@ -209,21 +266,33 @@ export class History<Stored extends Revised> {
     return this.removed;
   }
 
-  /** The dates from the compaction revision on, oldest first. */
+  /** Like {@link removedNames} under some prefixes, and includes the archive. */
+  removedWithin(...query: Parameters<SortedKeys['within']>): ReturnType<SortedKeys['within']> {
+    const queued = this.removedNames.within(...query);
+    return this.kept === undefined ? queued : mergedNames(queued, this.kept.removedNames.within(...query));
+  }
+
+  /** The dates of the archive and of the queue, oldest first. */
   get dates(): readonly DateMark[] {
-    return this.datesFrom(this.state.compactionRevision);
+    const dates = this.datesFrom(this.state.compactionRevision);
+    return this.kept?.marks.concat(dates) ?? dates;
   }
 
   datesFrom(revision: number, until = Infinity): readonly DateMark[] {
     return this.marks.slice(this.firstMarkFrom(revision), this.firstMarkFrom(until + 1));
   }
 
-  /** Records a change. @param exists false for a removal */
+  lifeOf(record: Stored | undefined): Life {
+    if (record === undefined) return 'deleted';
+    return this.table.expires?.(record) === true ? 'expiring' : 'permanent';
+  }
+
+  /** Records a change. @param written the life of the name afterwards */
   add(
     name: string,
     revision: number,
     previous: Stored | undefined,
-    exists: boolean,
+    written: Life,
     isShared = false,
     nameBytes?: ByteString,
   ): void {
@@ -234,10 +303,13 @@ export class History<Stored extends Revised> {
       previous,
       isShared,
       bytes,
-      exists,
+      exists: written !== 'deleted',
+      isPermanent: written === 'permanent',
       nameBytes,
       by: undefined,
       isLinked: false,
+      hasLeft: false,
+      copy: undefined,
       earlier: undefined,
       later: undefined,
     });
@@ -265,7 +337,11 @@ export class History<Stored extends Revised> {
       const { name } = change;
       change.isLinked = true;
       change.earlier = newest.get(name);
-      if (change.earlier !== undefined) change.earlier.later = change;
+      if (change.earlier !== undefined) {
+        change.earlier.later = change;
+        // A snapshot does not say what a change has written.
+        change.earlier.isPermanent = this.lifeOf(change.previous) === 'permanent';
+      }
       if (!change.exists) removed.add(name, change.nameBytes);
       else if (change.earlier?.exists === false) removed.delete(name);
       newest.set(name, change);
@@ -285,9 +361,14 @@ export class History<Stored extends Revised> {
     );
   }
 
-  /** Called after each entry. Drops the oldest revisions until the budget is met, but never the newest one. */
-  settle(revision: number): void {
+  /**
+   * Called after each entry. Drops the oldest revisions until the budget is met, but never the newest one.
+   * @param hasArchive whether the feature level has archives
+   */
+  settle(revision: number, hasArchive = false): void {
     const { state, queue } = this;
+    if (hasArchive && this.isKept && this.kept === undefined)
+      this.openArchive(state.compactionRevision, state.completeAfter < state.compactionRevision);
     const newest = queue.at(-1)?.revision;
     if (newest === revision) state.needsTimestamp = true;
     while (this.bytes > state.bytesMax) {
@@ -298,8 +379,20 @@ export class History<Stored extends Revised> {
       this.dropBefore(oldest + 1);
       state.compactedByBudget = true;
     }
+    this.moveToArchive(Math.min(state.bytesMax, ARCHIVE_BYTES_MAX));
     if (queue.length - this.linked > UNLINKED_MAX) this.link(CHANGES_PER_SLICE);
-    if (this.freed < this.head) this.release();
+    if (this.freed < this.moved) this.release();
+  }
+
+  openArchive(start: number, isCut: boolean): Archive<Stored> {
+    this.kept = new Archive(start, isCut);
+    this.kept.onRemoved = (change) => this.notePinned(change);
+    return this.kept;
+  }
+
+  /** For the loading of a snapshot, whose queue may begin with changes that are moving to the archive. */
+  skipCompacted(): void {
+    this.dropBefore(this.state.compactionRevision);
   }
 
   /** Changes the settings at this revision. A history that is turned on begins there. */
@@ -310,6 +403,7 @@ export class History<Stored extends Revised> {
     Object.assign(state, { bytesMax, forMs });
     if (!restarts) return;
     this.compact(revision);
+    this.kept = undefined;
     state.completeAfter = revision;
     this.inMemoryAfter = revision;
   }
@@ -320,10 +414,22 @@ export class History<Stored extends Revised> {
   }
 
   /**
-   * Raises the compaction revision. The changes of that revision stay, and so does a hold, which may cover later ones.
+   * Discards the changes before a revision, from the queue and from the archive. A hold stays, because it may cover
+   * later ones.
    * @param erases false lets a continuous backup read the earlier changes for as long as they are in memory
    */
   compact(revision: number, erases = true): void {
+    this.raiseCompaction(revision, erases);
+    this.discardArchived(revision);
+  }
+
+  /** Frees space: moves the changes before a revision to the archive, and evicts from there down to a size. */
+  trim(revision: number, archiveBytes: number): void {
+    this.raiseCompaction(revision, true);
+    this.moveToArchive(archiveBytes);
+  }
+
+  private raiseCompaction(revision: number, erases: boolean): void {
     const { state } = this;
     const last = erases ? this.queue[this.positionOf(revision, this.freed) - 1] : undefined;
     this.erasedThrough = Math.max(this.erasedThrough, last?.revision ?? 0);
@@ -354,21 +460,30 @@ export class History<Stored extends Revised> {
   /** Concurrent holds merge into one that covers them all. False if the revision cannot be read any more. */
   hold(revision: number, untilMs: number): boolean {
     const { state } = this;
-    if (!this.isKept || revision < state.compactionRevision) return false;
+    if (!this.isKept || revision < (this.kept?.start ?? state.compactionRevision)) return false;
     const other = state.hold ?? { revision, untilMs };
     state.hold = { revision: Math.min(revision, other.revision), untilMs: Math.max(untilMs, other.untilMs) };
     return true;
   }
 
-  /** Whether {@link date} with this time would change anything. */
-  needsDate(nowMs: number): boolean {
-    return this.state.needsTimestamp || (this.state.hold?.untilMs ?? Infinity) <= nowMs;
+  /** Whether an entry that calls {@link date} with these times would change anything. */
+  needsDate(nowMs: number, seenAtMs = 0): boolean {
+    return (
+      this.state.needsTimestamp ||
+      (this.state.hold?.untilMs ?? Infinity) <= nowMs ||
+      this.moved < this.head ||
+      this.archiveExpiry(seenAtMs) !== undefined
+    );
   }
 
   /** @param seen from feature level 4 on: the changes after this revision were made after this time */
   date(revision: number, atMs: number, seen?: readonly [revision: number, atMs: number]): void {
     const { state, marks } = this;
     if (state.hold !== null && state.hold.untilMs <= atMs) state.hold = null;
+    // Of the two times, this one is less likely to be ahead.
+    const expiry = this.archiveExpiry(seen?.[1] ?? 0);
+    if (expiry !== undefined) this.discardArchived(expiry);
+    if (this.moved === this.head) this.kept?.thinMarks();
     if (!state.needsTimestamp) return;
     state.needsTimestamp = false;
     const outdated = this.firstMarkFrom(Math.min(state.compactionRevision, this.retainedAfter + 1));
@@ -382,12 +497,13 @@ export class History<Stored extends Revised> {
 
   /** The time by which this revision was written, if it is known. */
   timeOf(revision: number): number | undefined {
-    return revision < this.state.compactionRevision
-      ? undefined
-      : this.marks[this.firstMarkFrom(revision)]?.[1];
+    const { compactionRevision } = this.state;
+    if (revision < (this.kept?.start ?? compactionRevision)) return undefined;
+    const archived = revision < compactionRevision ? this.kept?.markFrom(revision) : undefined;
+    return (archived ?? this.marks[this.firstMarkFrom(Math.max(revision, compactionRevision))])?.[1];
   }
 
-  /** The record of a name at a revision. Below the compaction revision, this is the oldest record that is known. */
+  /** The record of a name at a revision. Where changes are missing, this is the next record that is known. */
   at(name: string, revision: number): Stored | undefined {
     let record = this.table.current(name);
     for (const change of this.changesOf(name)) {
@@ -432,33 +548,49 @@ export class History<Stored extends Revised> {
     return { changes, cutAt: queue[at]?.revision };
   }
 
-  /** Below the compaction revision, a name can be read only at the very revision of a version that is still kept. */
+  /** Whether {@link at} is exact. Before the archive, that holds only at the very revision of a version that is kept. */
   knows(name: string, revision: number, revisions: Pick<Revisions, 'of'>): boolean {
     if (this.isKept && revision >= this.state.compactionRevision) return true;
     const record = this.at(name, revision);
-    return record !== undefined && revisions.of(record) === revision;
+    const isArchived = revision >= (this.kept?.start ?? Infinity);
+    if (record !== undefined)
+      return isArchived ? revisions.of(record) <= revision : revisions.of(record) === revision;
+    // A missing key may have been one that expires.
+    return isArchived && !this.table.expires && revision >= this.oldestFor({ prefix: name, isExact: true });
   }
 
-  /** The record that a change wrote; undefined for a removal. */
+  /** The record that a change wrote. Undefined for a removal, and for an expiring key that the archive has not kept. */
   writtenBy(change: Change<Stored>): Stored | undefined {
     this.link();
     const { name, later } = change;
-    return later === undefined ? this.table.current(name) : later.previous;
+    if (!('position' in change)) return later === undefined ? this.table.current(name) : later.previous;
+    const next = later ?? this.firstInQueue(name);
+    const record = next === undefined ? this.table.current(name) : next.previous;
+    return record?.revision === change.revision ? record : undefined;
+  }
+
+  /** The oldest change of a name that has not moved to the archive. */
+  firstInQueue(name: string): Change<Stored> | undefined {
+    let first: Change<Stored> | undefined;
+    this.link();
+    for (let each = this.newest.get(name); each?.hasLeft === false; each = each.earlier) first = each;
+    return first;
   }
 
   /** Newest first. */
   *changesOf(name: string): Generator<Change<Stored>, void, undefined> {
-    const { compactionRevision } = this.state;
     this.link();
-    for (
-      let each = this.newest.get(name);
-      each !== undefined && each.revision >= compactionRevision;
-      each = each.earlier
-    )
-      yield each;
+    for (let each = this.newest.get(name); each?.hasLeft === false; each = each.earlier) yield each;
+    for (let each = this.kept?.tree.newestOf(name); each !== undefined; each = each.earlier) yield each;
   }
 
-  /** The changes from this revision on, oldest first. No entry may be applied during the iteration. */
+  /** Like {@link changesFrom}, and begins in the archive. */
+  *keptFrom(revision: number): Generator<Change<Stored>, void, undefined> {
+    if (this.kept !== undefined && revision < this.state.compactionRevision) yield* this.kept.from(revision);
+    yield* this.changesFrom(revision, this.moved);
+  }
+
+  /** The changes in the queue from this revision on, oldest first. No entry may be applied during the iteration. */
   *changesFrom(revision: number, start = this.head): Generator<Change<Stored>, void, undefined> {
     const { queue } = this;
     for (
@@ -474,9 +606,10 @@ export class History<Stored extends Revised> {
     return this.changesFrom(revision, this.freed);
   }
 
-  /** Like {@link changesFrom}, for a reader that yields to other work. It must not follow the links of a change. */
+  /** Like {@link keptFrom}, for a reader that yields to other work. It must not follow the links of a change that has left. */
   frozen(revision = 0): Change<Stored>[] {
-    return this.queue.slice(this.positionOf(revision)) as Change<Stored>[];
+    const archived: Change<Stored>[] = [...(this.kept?.from(revision) ?? [])];
+    return archived.concat(this.queue.slice(this.positionOf(revision, this.moved)) as Change<Stored>[]);
   }
 
   /** Wraps a reader of a copy that was just {@link frozen}. Until it ends, the changes that it keeps alive count as pinned. */
@@ -505,14 +638,18 @@ export class History<Stored extends Revised> {
   /** Releases a slice of the compacted changes, which no reader can see any more. */
   private release(): void {
     const { queue } = this;
-    for (const end = Math.min(this.head, this.freed + CHANGES_PER_SLICE); this.freed < end; this.freed += 1) {
+    for (
+      const end = Math.min(this.moved, this.freed + CHANGES_PER_SLICE);
+      this.freed < end;
+      this.freed += 1
+    ) {
       const change = queue[this.freed];
       if (change === undefined || (this.isKept && this.retainedBytes <= this.retainedBytesMin)) break;
       if (change.revision > this.erasedThrough && this.isRetainedForBackup?.(change.revision) === true) break;
       if (change.isLinked) this.unlink(change);
       this.retainedBytes -= change.bytes;
       this.paddingBytes -= estimatePadding(change.bytes);
-      for (const pin of this.pins) if (change.revision <= pin.revision) pin.bytes += change.bytes;
+      if (!this.isArchivable(change)) this.notePinned(change);
       this.inMemoryAfter = Math.max(this.inMemoryAfter, change.revision);
       queue[this.freed] = undefined;
     }
@@ -520,8 +657,53 @@ export class History<Stored extends Revised> {
     if (2 * this.freed <= queue.length) return;
     this.queue = queue.slice(this.freed);
     this.head -= this.freed;
+    this.moved -= this.freed;
     this.linked -= this.freed;
     this.freed = 0;
+  }
+
+  private notePinned({ revision, bytes }: Change<Stored>): void {
+    for (const pin of this.pins) if (revision <= pin.revision) pin.bytes += bytes;
+  }
+
+  private isArchivable({ revision, isPermanent, previous }: Change<Stored>): boolean {
+    return (
+      revision >= (this.kept?.start ?? Infinity) && (isPermanent || this.lifeOf(previous) === 'permanent')
+    );
+  }
+
+  /** Takes a slice of the compacted changes, because one entry may compact millions. */
+  private moveToArchive(bytesMax: number): void {
+    const { kept } = this;
+    const end = kept === undefined ? this.head : Math.min(this.head, this.moved + MOVES_PER_ENTRY);
+    while (this.moved < end) {
+      const change = this.takeCompacted();
+      if (this.isArchivable(change)) change.copy = kept?.add(change, change.by?.text);
+    }
+    kept?.evictTo(bytesMax);
+  }
+
+  private discardArchived(revision: number): void {
+    for (const end = this.positionOf(revision, this.moved); this.moved < end;) this.takeCompacted();
+    this.kept?.discardBefore(revision);
+  }
+
+  private takeCompacted(): Change<Stored> {
+    const change = this.queue[this.moved++] as Change<Stored>;
+    change.hasLeft = true;
+    this.movingBytes -= change.bytes;
+    return change;
+  }
+
+  /** The revision before which the archive has kept its changes for long enough; undefined if it has no such change. */
+  private archiveExpiry(nowMs: number): number | undefined {
+    const { forMs, hold, compactionRevision } = this.state;
+    const oldest = this.kept?.first?.revision;
+    const timeMs = nowMs - (forMs || ARCHIVE_FOR_MS);
+    if (oldest === undefined || (this.timeOf(oldest) ?? Infinity) > timeMs) return undefined;
+    const expired = revisionSurelyBefore(this.dates, timeMs);
+    const revision = Math.min(expired, compactionRevision, hold?.revision ?? Infinity);
+    return revision > oldest ? revision : undefined;
   }
 
   private unlink(change: Change<Stored>): void {
@@ -542,9 +724,13 @@ export class History<Stored extends Revised> {
       each = queue[(this.head += 1)]
     ) {
       this.total -= each.bytes;
+      this.movingBytes += each.bytes;
       if (each.by !== undefined) this.authors.release(each.by);
       this.state.completeAfter = each.revision;
     }
+    if (this.kept !== undefined)
+      for (const mark of this.datesFrom(this.state.compactionRevision, revision - 1))
+        this.kept.marks.push(mark);
     this.state.compactionRevision = revision;
   }
 

@@ -124,7 +124,7 @@ const compact: Definition<Compact> = {
 
 /**
  * Moves the compaction revision of the etcd API, and discards only the versions whose retention time has passed by
- * `atMs`.
+ * `atMs`. Without a retention time it discards none if there is an archive, and otherwise all.
  */
 interface CompactForEtcd {
   readonly type: 'compactForEtcd';
@@ -143,7 +143,31 @@ const compactForEtcd: Definition<CompactForEtcd> = {
   label: () => 'compact keys',
   apply: ({ keys: { history } }, { revision, atMs }) => {
     history.compactForEtcd(revision);
+    if (history.archived !== undefined && history.retention.forMs === 0) return 'applied';
     history.compact(Math.min(revision, history.lastRevision, history.expiredBefore(atMs)), false);
+    return 'applied';
+  },
+  forwarded: nothingToValidate,
+  urgency: neverUrgent,
+  isBatch: false,
+  keysTouched: onlyNamedKeys,
+};
+
+/** Frees memory or disk space. Unlike {@link Compact}, it leaves the names that hold little their versions. */
+interface TrimHistory extends Omit<Compact, 'type'> {
+  readonly type: 'trimHistory';
+  readonly archiveBytes: number;
+}
+
+const trimHistory: Definition<TrimHistory> = {
+  ...common,
+  type: 'trimHistory',
+  needsLevel: LEVEL_OF.archive,
+  write: ({ type, of, revision, archiveBytes }) => ({ type, of, revision, archiveBytes }),
+  isValid: (members) => compact.isValid(members) && isWholeNumber(members['archiveBytes']),
+  label: ({ of }) => `trim ${of}`,
+  apply: (state, { of, revision, archiveBytes }) => {
+    state[of].history.trim(Math.min(revision, state.revisions.current), archiveBytes);
     return 'applied';
   },
   forwarded: nothingToValidate,
@@ -228,6 +252,7 @@ export const historyCommands = [
   offerHistory,
   compact,
   compactForEtcd,
+  trimHistory,
   holdHistory,
   dateHistory,
   dateChanges,

@@ -1,6 +1,6 @@
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { ChangeTracker } from './changeIndex.js';
-import { History, type HistorySummary, type Versioned } from './history.js';
+import { History, type HistorySummary, type Life, type Versioned } from './history.js';
 import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import { type HeldValue, passAsJson } from './longValues.js';
@@ -43,7 +43,11 @@ class Keys extends SizedMap<StoredValue> {
   /** The keys of each lease that has any. */
   readonly leased = new Map<string, Set<string>>();
   binaryValues = 0;
-  readonly versioned: Versioned<StoredValue> = { current: (key) => this.get(key), bytesOf: bytesOfStored };
+  readonly versioned: Versioned<StoredValue> = {
+    current: (key) => this.get(key),
+    bytesOf: bytesOfStored,
+    expires: ({ expiry, lease }) => (expiry ?? lease) !== undefined,
+  };
   onExpiryChanged: ((key: string) => void) | undefined;
 
   constructor() {
@@ -206,7 +210,7 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
   delete({ key }: { readonly key: string }): ChangeResult {
     const before = this.tracker?.isTracking === true ? this.keys.get(key) : undefined;
     if (before !== undefined) this.tracker?.changing(key, before, false);
-    if (before !== undefined && this.past.isKept) this.remember(key, before, undefined);
+    if (before !== undefined && this.past.isKept) this.remember(key, before, undefined, 'deleted');
     return this.keys.delete(key) ? 'applied' : 'missing';
   }
 
@@ -251,7 +255,13 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     }
     const before = this.keys.get(key);
     tracker.changing(key, before, true);
-    if (this.past.isKept) this.remember(key, before, stored);
+    if (this.past.isKept)
+      this.remember(
+        key,
+        before,
+        stored,
+        (expiry ?? attributes?.lease) === undefined ? 'permanent' : 'expiring',
+      );
     const revisions = this.counting();
     const isCounted = before !== undefined && revisions !== undefined;
     const metadata = {
@@ -265,12 +275,17 @@ export class KeyValue implements StatePart<KeySnapshotRecord | HistoryRecord> {
     this.keys.set(key, withMetadata(stored, metadata));
   }
 
-  private remember(key: string, before: StoredValue | undefined, after: StoredValue | undefined): void {
+  private remember(
+    key: string,
+    before: StoredValue | undefined,
+    after: StoredValue | undefined,
+    life: Life,
+  ): void {
     const list = before !== undefined && 'list' in before ? before.list : undefined;
     if (list?.view !== undefined) list.view = undefined;
     const isShared = after !== undefined && 'list' in after && after.list.items === list?.items;
     const bytes = after === undefined ? this.keys.sorted.bytesOf(key) : undefined;
-    this.past.add(key, this.tracker?.revision ?? 0, before, after !== undefined, isShared, bytes);
+    this.past.add(key, this.tracker?.revision ?? 0, before, life, isShared, bytes);
   }
 
   private expiryFromNow(ttlMs: number): Expiry {

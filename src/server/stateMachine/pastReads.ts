@@ -11,8 +11,9 @@ import type {
   RemovedRecord,
 } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
+import type { Names } from './archive.js';
 import type { Revised } from './changeIndex.js';
-import { type Change, type History, historyOf } from './history.js';
+import { type Change, type History, historyOf, type HistorySummary } from './history.js';
 import type { SharedAuthor } from './historyAuthors.js';
 import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';
@@ -20,43 +21,66 @@ import type { ServiceState } from './serviceState.js';
 
 const FROM_BACKUP = 'revert --from-backup restores from a backup';
 
-/** A read needs more history than is kept. The message says what can be read. */
-export function notKept(state: ServiceState, of: NameSpace, what: string): ServiceError {
+/**
+ * A read needs more history than is kept. The message says what can be read.
+ * @param oldest by default the oldest revision at which every name can be read
+ */
+export function notKept(
+  state: ServiceState,
+  of: NameSpace,
+  what: string,
+  oldest = state[of].history.retention.compactionRevision,
+): ServiceError {
   const { history } = state[of];
   if (!history.isKept)
     return new ServiceError(
       'compacted',
       `this cluster keeps no history of ${of}; ${FROM_BACKUP}; turn the history on for future changes with: surfstore history keep --${of} 16MiB`,
     );
-  const { oldest, oldest_time: time } = usageOf(state, of);
+  const { oldest_time: time } = reachOf(history, oldest);
   return new ServiceError(
     'compacted',
     `${what} is not in the history of ${of}; the oldest revision available is ${oldest}${time === undefined ? '' : `, and the oldest time ${time}`}; ${FROM_BACKUP}`,
   );
 }
 
-export function historyStatusOf(state: ServiceState): HistoryStatus {
+/** @param namesIn the names for which an archive reports its oldest revision */
+export function historyStatusOf(
+  state: ServiceState,
+  namesIn: (of: NameSpace) => Names = () => ({ prefix: '' }),
+): HistoryStatus {
   const { forMs: keysForMs } = state.keys.history.retention;
   return {
     revision: state.revisions.current,
-    files: usageOf(state, 'files'),
-    keys: usageOf(state, 'keys'),
+    files: usageOf(state, 'files', namesIn('files')),
+    keys: usageOf(state, 'keys', namesIn('keys')),
     files_for_ms: state.files.history.retention.forMs,
     ...(keysForMs > 0 && { keys_for_ms: keysForMs }),
   };
 }
 
-function usageOf(state: ServiceState, of: NameSpace): HistoryUsage {
+function usageOf(state: ServiceState, of: NameSpace, names: Names): HistoryUsage {
   const { history } = state[of];
-  const oldest = history.isKept ? history.retention.compactionRevision : state.revisions.current;
-  const timeMs = history.timeOf(oldest);
+  const { archived, retention } = history;
   return {
-    bytes_max: history.retention.bytesMax,
+    bytes_max: retention.bytesMax,
     bytes: history.bytes,
     changes: history.size,
-    oldest,
-    ...(timeMs !== undefined && { oldest_time: new Date(timeMs).toISOString() }),
+    ...reachOf(history, history.isKept ? retention.compactionRevision : state.revisions.current),
+    ...(archived && {
+      archive: {
+        bytes_max: archived.bytesMax,
+        bytes: archived.bytes,
+        changes: archived.size,
+        ...reachOf(history, history.oldestFor(names)),
+      },
+    }),
   };
+}
+
+function reachOf(history: HistorySummary, oldest: number): Pick<HistoryUsage, 'oldest' | 'oldest_time'> {
+  const timeMs = history.timeOf(oldest);
+  return { oldest, ...(timeMs !== undefined && { oldest_time: new Date(timeMs).toISOString() }) };
 }
 
 /** @throws ServiceError for a time before the history; InputError for a revision in the future */
@@ -72,7 +96,7 @@ export function revisionOfMoment(state: ServiceState, spaces: readonly NameSpace
     0,
     ...spaces.map((of) => {
       const revision = revisionAt(state[of].history.dates, Date.parse(moment));
-      if (revision === undefined) throw notKept(state, of, moment);
+      if (revision === undefined) throw notKept(state, of, moment, state[of].history.archived?.start);
       return revision;
     }),
   );
@@ -82,6 +106,14 @@ export function revisionOfMoment(state: ServiceState, spaces: readonly NameSpace
 export function requireReadable(state: ServiceState, of: NameSpace, revision: number): void {
   const { isKept, retention } = state[of].history;
   if (!isKept || revision < retention.compactionRevision) throw notKept(state, of, `revision ${revision}`);
+}
+
+/** @throws ServiceError unless the files or the permanent keys with these names can be read at this revision */
+export function requireArchived(state: ServiceState, of: NameSpace, revision: number, names: Names): void {
+  const { isKept, retention } = state[of].history;
+  if (isKept && revision >= retention.compactionRevision) return;
+  const oldest = state[of].history.oldestFor(names);
+  if (!isKept || revision < oldest) throw notKept(state, of, `revision ${revision}`, oldest);
 }
 
 /**
@@ -131,13 +163,29 @@ function versionOf(
 /** @throws ServiceError if the history does not reach back to this revision */
 export function versionAt(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
   const history = historyOf(state[of]);
-  if (!history.knows(name, revision, state.revisions)) throw notKept(state, of, `revision ${revision}`);
+  if (!history.knows(name, revision, state.revisions)) {
+    requireArchived(state, of, revision, { prefix: name, isExact: true });
+    throw notKept(state, of, `revision ${revision}`);
+  }
   return nearestVersion(state, of, name, revision);
 }
 
-/** The version at a revision or, before the history, the oldest version that is known. */
-export function nearestVersion(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
-  return versionOf(state, of, name, historyOf(state[of]).at(name, revision));
+/**
+ * The version at a revision or, where changes are missing, the next version that is known.
+ * @param omitsExpiring whether a later version that expires counts as none
+ */
+export function nearestVersion(
+  state: ServiceState,
+  of: NameSpace,
+  name: string,
+  revision: number,
+  omitsExpiring = false,
+): Version {
+  const history = historyOf(state[of]);
+  const stored = history.at(name, revision);
+  const isOmitted =
+    omitsExpiring && (stored?.revision ?? 0) > revision && history.lifeOf(stored) === 'expiring';
+  return versionOf(state, of, name, isOmitted ? undefined : stored);
 }
 
 /** The file that the transaction of this revision has deleted while it wrote the same content to `name`. */
@@ -148,7 +196,7 @@ export function renamedFrom(
   if (isTombstone(hashlist)) return undefined;
   const history = historyOf(files);
   let content: string | undefined;
-  for (const change of history.changesFrom(revision)) {
+  for (const change of history.keptFrom(revision)) {
     if (change.revision > revision) break;
     if (change.name === name || !isTombstone(history.writtenBy(change)?.hashList)) continue;
     if (JSON.stringify(change.previous?.hashList) === (content ??= JSON.stringify(hashlist)))
@@ -157,13 +205,13 @@ export function renamedFrom(
   return undefined;
 }
 
-/** Every change after a revision, in order. */
+/** Every change after a revision that is kept, in order. */
 export function everyChangeAfter(
   state: ServiceState,
   of: NameSpace,
   since: number,
 ): Iterable<Change<Revised>> {
-  return historyOf(state[of]).changesFrom(since + 1);
+  return historyOf(state[of]).keptFrom(since + 1);
 }
 
 export function versionWrittenBy(state: ServiceState, of: NameSpace, change: Change<Revised>): Version {
@@ -194,11 +242,12 @@ export function versionPage(state: ServiceState, { of, name, before, limit }: Ve
   const oldest = history.retention.compactionRevision;
   const versions: VersionPage['versions'][number][] = [];
   let bytes = 0;
-  for (const [revision, stored, by] of storedVersions(history, name, state.revisions)) {
+  for (const [revision, stored, hasChange, by] of storedVersions(history, name, state.revisions)) {
     if (revision >= before) continue;
     if (versions.length === limit || bytes >= PAGE_BYTES) return { versions, more: true, oldest };
     const version = versionOf(state, of, name, stored, revision, by);
-    const timeMs = history.timeOf(revision);
+    // Without its change, the next date that is kept may be much later.
+    const timeMs = hasChange ? history.timeOf(revision) : undefined;
     versions.push({
       ...version.record(),
       ...(timeMs !== undefined && { time: new Date(timeMs).toISOString() }),
@@ -212,13 +261,17 @@ function* storedVersions(
   history: History<Revised>,
   name: string,
   revisions: Revisions,
-): Generator<readonly [number, Revised | undefined, (SharedAuthor | undefined)?], void, undefined> {
-  for (const change of history.changesOf(name)) yield [change.revision, history.writtenBy(change), change.by];
+): Generator<readonly [number, Revised | undefined, boolean, (SharedAuthor | undefined)?], void, undefined> {
+  for (const change of history.changesOf(name))
+    yield [change.revision, history.writtenBy(change), true, change.by];
   const first = history.at(name, 0);
-  if (first !== undefined) yield [revisions.of(first), first];
+  if (first !== undefined) yield [revisions.of(first), first, false];
 }
 
-/** The size that the history must have to keep `revision` readable while these names are written back to it. */
+/**
+ * The size that the queue must have to keep `revision` readable while these names are written back to it. With an
+ * archive, the changes of other names do not count, because the revert survives their displacing its source.
+ */
 export function* bytesForRevert(
   state: ServiceState,
   of: NameSpace,
@@ -226,11 +279,13 @@ export function* bytesForRevert(
   isReverted: (name: string) => boolean,
 ): Sliced<number> {
   const history = historyOf(state[of]);
+  const { compactionRevision } = history.retention;
   const names = new Set<string>();
   let bytes = 0;
   for (const [at, change] of history.frozen(revision).entries()) {
     const { name } = change;
-    bytes += change.bytes;
+    if (history.archive === undefined || (isReverted(name) && change.revision >= compactionRevision))
+      bytes += change.bytes;
     if (at % CHANGES_PER_SLICE === CHANGES_PER_SLICE - 1) yield;
     if (change.revision === revision || !isReverted(name) || names.has(name)) continue;
     names.add(name);

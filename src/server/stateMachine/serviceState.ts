@@ -106,9 +106,9 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.changes.files.removedBytes + this.changes.keys.removedBytes;
   }
 
-  /** The size of both histories, which have their own budgets. */
+  /** The size of both histories and their archives, which have their own budgets. */
   get historyBytes(): number {
-    return this.files.history.bytes + this.keys.history.bytes;
+    return this.files.history.totalBytes + this.keys.history.totalBytes;
   }
 
   get bytesWithHistory(): number {
@@ -165,8 +165,9 @@ export class ServiceState implements StateMachine<CommandResult> {
     }
     this.onApplied?.();
     if (this.level.has('history')) {
-      historyOf(this.files).settle(this.revisions.current);
-      historyOf(this.keys).settle(this.revisions.current);
+      const hasArchive = this.level.has('archive');
+      historyOf(this.files).settle(this.revisions.current, hasArchive);
+      historyOf(this.keys).settle(this.revisions.current, hasArchive);
       this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);

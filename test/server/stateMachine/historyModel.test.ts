@@ -3,8 +3,10 @@ import fc from 'fast-check';
 import { contentsOf } from '../../../lab/sim/effects.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { checkChanges, checkListing } from '../../../lab/sim/revisions/pastReader.js';
-import { StoreHistory } from '../../../lab/sim/revisions/storeHistory.js';
-import type { NameSpace } from '../../../src/protocol/records.js';
+import { StoreHistory, type StoreState } from '../../../lab/sim/revisions/storeHistory.js';
+import { liveRecord, type NamedRecord, type NameSpace } from '../../../src/protocol/records.js';
+import { expires } from '../../../src/revert/plan.js';
+import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
@@ -15,7 +17,7 @@ import { allOf, append, install, put } from './serviceStates.js';
 const level3Command = fc
   .record({
     of: fc.constantFrom<NameSpace>('files', 'keys'),
-    name: fc.constantFrom('a', 'a1', 'b'),
+    name: fc.constantFrom('a', 'a1', 'b', 'a/bc', 'a/bd', 'a/x'),
     id: fc.constantFrom('1', '1', '2'),
     bytes: fc.constantFrom(0, 1, 1_000, 3_000, 50_000, undefined),
     back: fc.nat(12),
@@ -29,8 +31,14 @@ const level3Command = fc
       { type: 'holdHistory', of, revision, untilMs: revision + 20 },
       level.current < 4
         ? { type: 'dateHistory', atMs: revision }
-        : { type: 'dateChanges', atMs: revision, seen: revision, seenAtMs: back },
-      level.current < 3 ? put(name, []) : { type: 'raiseLevel', level: 4 },
+        : {
+            type: 'dateChanges',
+            atMs: revision,
+            seen: revision,
+            seenAtMs: choice % 2 === 0 ? back : revision,
+          },
+      level.current < 3 ? put(name, []) : { type: 'raiseLevel', level: level.current < 4 ? 4 : 7 },
+      { type: 'trimHistory', of, revision, archiveBytes: bytes ?? 2_000 },
       { type: 'retainHistory', [`${of}_bytes`]: bytes, keys_for_ms: back },
       { type: 'compactForEtcd', revision, atMs: revisions.current },
       { type: 'kvDeletePrefix', prefix: name.slice(0, back) },
@@ -88,12 +96,26 @@ class Servers {
     for (const state of [this.steady, this.loading]) {
       if (!this.reference.past[of].isReadable(from.revision)) {
         expect(() => allPages(state, query)).to.throw(/^compacted/);
+        this.readArchive(state, { of, prefix: query.prefix, limit: 2, at: from.revision }, from);
         continue;
       }
       const { records, cursor } = allPages(state, query);
       checkListing(states, query, from, records);
       checkChanges(states, query, from, states.latest, allPages(state, { ...query, cursor }).records);
     }
+  }
+
+  /** Whatever the archive does not refuse must be the true past of the files, or of the permanent keys. */
+  private readArchive(state: ServiceState, query: ChangeQuery, from: StoreState): void {
+    const { history } = state[query.of];
+    const read = () => allPages(state, { ...query, archive: 'permanent' }).records;
+    if (!history.isKept || from.revision < history.oldestFor(query)) {
+      expect(read).to.throw(/^compacted/);
+      return;
+    }
+    const permanent = (records: Iterable<NamedRecord>) =>
+      [...records].filter((each) => each.name.startsWith(query.prefix) && liveRecord(each) && !expires(each));
+    expect(permanent(read())).to.have.deep.members(permanent(from.records[query.of].values()));
   }
 }
 
@@ -104,17 +126,25 @@ describe('history and leases, compared with the reference', () => {
     const then = fc.constantFrom('nothing', 'nothing', 'nothing', 'reload', 'files', 'keys');
     const steps = fc.array(fc.tuple(command, then, fc.nat(15)), { maxLength: 100, size: 'max' });
     const budget = fc.constantFrom(0, 1_000, 4_000, 100_000);
-    const property = fc.property(before, before, budget, steps, (level0, level2, historyBytes, level3) => {
-      const servers = new Servers();
-      for (const build of [...level0, () => enableRevisions, ...level2]) servers.apply(build(servers.steady));
-      servers.apply({ type: 'raiseLevel', level: 3, historyBytes });
-      servers.apply({ type: 'beginTimeline', id: 't' });
-      for (const [build, action, back] of level3) {
-        servers.apply(build(servers.steady));
-        if (action === 'reload') servers.reload();
-        else if (action !== 'nothing') servers.read(action, back);
-      }
-    });
+    const property = fc.property(
+      before,
+      before,
+      budget,
+      fc.constantFrom(3, 7),
+      steps,
+      (level0, level2, historyBytes, level, level3) => {
+        const servers = new Servers();
+        for (const build of [...level0, () => enableRevisions, ...level2])
+          servers.apply(build(servers.steady));
+        servers.apply({ type: 'raiseLevel', level, historyBytes });
+        servers.apply({ type: 'beginTimeline', id: 't' });
+        for (const [build, action, back] of level3) {
+          servers.apply(build(servers.steady));
+          if (action === 'reload') servers.reload();
+          else if (action !== 'nothing') servers.read(action, back);
+        }
+      },
+    );
     fc.assert(property, { numRuns: 100 });
   });
 });
