@@ -94,6 +94,19 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
     output: /version 2, 0 bytes.*it's quiet/s,
   },
   {
+    title: 'run with a change that makes its command exit',
+    source: ['to restore the keys that worked', 'isAtomic: true, to, deletesNewer: true'],
+    before: 'surfstore kv set "$NAMED" "run it/mode" good',
+    typed: `"\${main[@]}" run "$NAMED" 'run it/' --restart --settle 0s --check true --register seen=1 \\
+              -- sh -c '[ $MODE = good ] && exec sleep 600' 2>log &
+            trap 'kill $!; wait' EXIT; ${untilPrinted('surfstore kv list "$NAMED"', '^seen')}
+            surfstore kv set "$NAMED" "run it/mode" bad; ${untilPrinted('cat log', 'run: ')}; cat log`,
+    status: 0,
+    advice: AFTER_RUN,
+    check: 'surfstore kv get "$NAMED" "run it/mode"',
+    output: /1 restored.*good/s,
+  },
+  {
     title: 'put of an empty pipe, with the flag',
     typed: ': | surfstore put "$NAMED" - today.log',
     status: 2,

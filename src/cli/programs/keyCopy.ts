@@ -22,6 +22,8 @@ type Selection = (prefixes: readonly PrefixKeys[]) => readonly PrefixKeys[];
 interface Feed extends PrefixKeys {
   readonly keys: Map<string, KeyRecord>;
   cursor?: string;
+  /** The revision of the last read. */
+  revision: number;
 }
 
 export function settleOption(): Option {
@@ -32,6 +34,8 @@ export function settleOption(): Option {
 
 /** A copy of the keys under some prefixes. Whenever one of its methods has succeeded, all keys are of one revision. */
 export class KeyCopy {
+  /** The revision of which all keys are. */
+  revision = 0;
   private readonly feeds: readonly Feed[];
   private reportedContent = '';
 
@@ -40,7 +44,7 @@ export class KeyCopy {
     prefixes: readonly string[],
     private readonly select: Selection,
   ) {
-    this.feeds = prefixes.map((prefix) => ({ prefix, keys: new Map() }));
+    this.feeds = prefixes.map((prefix) => ({ prefix, keys: new Map(), revision: 0 }));
   }
 
   /** @throws ClientError, also if the cluster is down */
@@ -70,6 +74,18 @@ export class KeyCopy {
       // Writes that change nothing of the selection may be frequent.
       if (content === this.reportedContent) await sleep(settleMs, undefined, { signal });
     }
+    await this.awaitPause(settleMs, signal);
+  }
+
+  /** Reads the keys again, also through outages. If they have changed, waits for the end of that burst. */
+  async refresh(settleMs: number, signal: AbortSignal): Promise<void> {
+    await this.update({ deadlineMs: Infinity, signal });
+    if (this.content() !== this.reportedContent) await this.awaitPause(settleMs, signal);
+  }
+
+  private async awaitPause(settleMs: number, signal: AbortSignal): Promise<void> {
+    const limits = { deadlineMs: Infinity, signal };
+    let content = this.content();
     for (let settlings = 0; settlings < BURST_SETTLINGS_MAX; settlings += 1) {
       const before = content;
       await sleep(settleMs, undefined, { signal });
@@ -96,6 +112,7 @@ export class KeyCopy {
     for (let agreeing = 0; ;)
       for (const feed of this.feeds) {
         agreeing = (await this.catchUp(feed, limits)) ? 1 : agreeing + 1;
+        if (agreeing === 1) this.revision = feed.revision;
         if (agreeing === this.feeds.length) return;
       }
   }
@@ -108,12 +125,13 @@ export class KeyCopy {
       feed.cursor,
     );
     let wasWritten = false;
-    for await (const { records, cursor, isReset, more } of pages) {
+    for await (const { records, cursor, revision, isReset, more } of pages) {
       if (isReset) keys.clear();
       for (const record of records)
         if ('removed' in record) keys.delete(record.name);
         else keys.set(record.name, record);
       feed.cursor = cursor;
+      feed.revision = revision;
       wasWritten ||= isReset || records.length > 0;
       if (!more) break;
     }

@@ -1,16 +1,12 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { MetadataClient } from '../../client/index.js';
-import { onEachStopSignal } from '../../process/signals.js';
+import { shown } from '../../config/savedText.js';
 import { separatorProblem } from '../../protocol/prefixes.js';
-import { messageOf } from '../../util/errors.js';
-import { listedBriefly } from '../../util/format.js';
-import { ChildCommand, type Ending, exitAs } from '../data/child/childCommand.js';
+import { exitAs } from '../data/child/childCommand.js';
 import { withMetadataClient } from '../shared/metadataClient.js';
 import {
   clientCommand,
   type ClientFlags,
-  CommandError,
   parseTimeToLive,
   refuseIf,
   UsageError,
@@ -19,27 +15,17 @@ import {
 import { parseDuration } from '../shared/duration.js';
 import { intact } from '../shared/givenValues.js';
 import { acceptProgram } from '../surfstoreCommand.js';
-import { KeyCopy, settleOption } from './keyCopy.js';
-import { type RegisteredKey, Registration } from './registration.js';
-import {
-  absenceOf,
-  changedNames,
-  environmentWith,
-  settingsOf,
-  type VariableRules,
-  type Variables,
-  variablesOf,
-} from './variables.js';
+import { KeyCopy, type PrefixKeys, settleOption } from './keyCopy.js';
+import type { RegisteredKey } from './registration.js';
+import { belongsToLock, RestartLock } from './restartLock.js';
+import { restartOnChanges } from './restarts.js';
+import { Supervisor, type SupervisorRules } from './supervisor.js';
+import { absenceOf, type Settings, settingsOf, type VariableRules, variablesOf } from './variables.js';
 
-/** The pause after the cluster has refused a read, as it does once the token has expired. */
-const RETRY_MS = 2_000;
-
-interface Flags extends ClientFlags, VariableRules {
+interface Flags extends ClientFlags, VariableRules, SupervisorRules {
   readonly restart?: boolean;
   readonly settle: number;
-  readonly stopTimeout: number;
-  readonly register?: readonly RegisteredKey[];
-  readonly ttl: number;
+  readonly oneAtATime?: string;
 }
 
 export function runProgramCommand(program: Command): void {
@@ -70,12 +56,33 @@ export function runProgramCommand(program: Command): void {
         .default(30_000, '30s'),
     )
     .option(
+      '--check <command>',
+      'a line for the shell that succeeds if the command works; a restart that fails it gets the earlier variables',
+    )
+    .addOption(
+      new Option('--check-timeout <duration>', 'the time for one check, and for a started command to pass')
+        .argParser(parseDuration)
+        .default(30_000, '30s'),
+    )
+    .addOption(
+      new Option(
+        '--trial <duration>',
+        'a restart has succeeded once the check has kept passing for this long',
+      )
+        .argParser(parseDuration)
+        .default(5_000, '5s'),
+    )
+    .option('--one-at-a-time <lock>', 'hold this lock from the stop until the restart has succeeded')
+    .option(
       '--register <key=value>',
-      'keep this key under a lease while the command runs; repeatable',
+      'keep this key under a lease while the command runs and passes its check; repeatable',
       parseEntry,
     )
     .addOption(
-      new Option('--ttl <duration>', 'how long a registered key remains after this process has failed')
+      new Option(
+        '--ttl <duration>',
+        'how long a registered key or the lock remains after this process has failed',
+      )
         .argParser(parseTimeToLive)
         .default(10_000, '10s'),
     );
@@ -85,8 +92,9 @@ export function runProgramCommand(program: Command): void {
       throw new UsageError('give a prefix, and the command after --, as in: run app/ -- ./server');
     if (prefixes.includes('')) throw new UsageError('the prefix is empty; give one such as app/');
     for (const prefix of prefixes) refuseIf(separatorProblem(prefix));
-    const supervisor = new Supervisor(programWords(), flags);
-    return withMetadataClient(config, flags, (client) => supervisor.run(client, prefixes));
+    if (programWords()[0] === '') throw new UsageError('the command is empty');
+    requireCoherent(command, flags);
+    return withMetadataClient(config, flags, (client) => runProgram(client, prefixes, programWords(), flags));
   });
 }
 
@@ -98,74 +106,54 @@ function parseEntry(text: string, earlier: readonly RegisteredKey[] = []): Regis
   return [...earlier, { key, value }];
 }
 
-/** Runs the command until it ends for another reason than a restart. */
-class Supervisor {
-  private readonly command: ChildCommand;
-  /** Those of the running command, or of the next one during a restart. */
-  private variables: Variables = new Map();
-  private isRestarting = false;
-  private isStopping = false;
+/** @throws UsageError for flags that would have no effect, or would block each other */
+function requireCoherent(command: Command, flags: Flags): void {
+  const { check, oneAtATime: lock, register = [] } = flags;
+  const isGiven = (name: keyof Flags): boolean => command.getOptionValueSource(name) === 'cli';
+  if (check?.trim() === '')
+    throw new UsageError("the check is empty; give one such as 'curl -fs localhost:8080'");
+  if (lock === '') throw new UsageError('the name of the lock is empty; give one such as locks/shop');
+  if (flags.checkTimeout === 0) throw new UsageError('no check passes in no time: raise --check-timeout');
+  if (check === undefined && isGiven('checkTimeout')) throw new UsageError('--check-timeout needs --check');
+  if ((check === undefined || flags.restart !== true) && (lock !== undefined || isGiven('trial')))
+    throw new UsageError(`${lock === undefined ? '--trial' : '--one-at-a-time'} needs --restart and --check`);
+  for (const { key } of register)
+    if (belongsToLock(key, lock))
+      throw new UsageError(
+        `the registered key ${shown(key)} would block the lock: give the lock another name`,
+      );
+}
 
-  constructor(
-    private readonly words: readonly string[],
-    private readonly flags: Flags,
-  ) {
-    this.command = new ChildCommand(words, () => (this.isStopping = true));
-  }
-
-  async run(client: MetadataClient, prefixes: readonly string[]): Promise<void> {
-    const { command, flags } = this;
-    const copy = await KeyCopy.read(client, prefixes, (all) => settingsOf(all, flags));
-    this.variables = variablesOf(copy.prefixes, flags, this.words);
-    // An environment may have no overrides, but its prefix may also be mistyped.
-    for (const { prefix, keys } of copy.prefixes) if (keys.size === 0) warn(absenceOf(prefix));
-    const registrations = (flags.register ?? []).map((entry) => new Registration(client, entry, flags.ttl));
-    const ended = new AbortController();
-    try {
-      for (const registration of registrations) await registration.begin();
-      if (flags.restart === true) void this.restartOnChanges(copy, ended.signal);
-      // Many programs reload on SIGHUP, and go on.
-      onEachStopSignal((name) => (name === 'SIGHUP' ? command.forward(name) : command.stop(name)));
-      let ending: Ending;
-      do {
-        this.isRestarting = false;
-        ending = await command.run({ env: environmentWith(this.variables) });
-      } while (this.mustStartAgain());
-      exitAs(ending);
-    } finally {
-      ended.abort();
-      await Promise.all(registrations.map((registration) => registration.end()));
-    }
-  }
-
-  private mustStartAgain(): boolean {
-    return this.isRestarting && !this.isStopping;
-  }
-
-  private async restartOnChanges(copy: KeyCopy, ended: AbortSignal): Promise<void> {
-    for (let reported: string | undefined; ;)
-      try {
-        await copy.awaitBurst(this.flags.settle, ended);
-        reported = undefined;
-        this.restartWith(variablesOf(copy.prefixes, this.flags, this.words));
-      } catch (error) {
-        if (ended.aborted) return;
-        if (messageOf(error) !== reported) warn(`the command keeps its variables: ${messageOf(error)}`);
-        reported = messageOf(error);
-        if (!(error instanceof CommandError)) await sleep(RETRY_MS, undefined, { ref: false });
-      }
-  }
-
-  private restartWith(variables: Variables): void {
-    const names = changedNames(this.variables, variables);
-    if (names.length === 0) return;
-    if (this.isStopping) {
-      warn('the variables have changed, but the command is not restarted after a signal to stop');
-      return;
-    }
-    warn(`restarting the command after a change of ${listedBriefly(names)}`);
-    this.variables = variables;
-    this.isRestarting = true;
-    this.command.terminate(this.flags.stopTimeout);
+async function runProgram(
+  client: MetadataClient,
+  prefixes: readonly string[],
+  words: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  const { oneAtATime: lockName, settle: settleMs } = flags;
+  const lock = lockName === undefined ? undefined : new RestartLock(client, lockName, flags.ttl);
+  await lock?.verify();
+  // The key of the lock could otherwise count as an override, and cause the next restart.
+  const withoutLock = ({ prefix, keys }: PrefixKeys): PrefixKeys => ({
+    prefix,
+    keys: new Map([...keys].filter(([key]) => !belongsToLock(key, lockName))),
+  });
+  const copy = await KeyCopy.read(client, prefixes, (all) => settingsOf(all.map(withoutLock), flags));
+  const settings = (): Settings => {
+    const { prefixes: selected, revision } = copy;
+    return { variables: variablesOf(selected, flags, words), prefixes: selected, revision };
+  };
+  const supervisor = new Supervisor(client, lock, words, flags, settings());
+  // An environment may have no overrides, but its prefix may also be mistyped.
+  for (const { prefix, keys } of copy.prefixes) if (keys.size === 0) warn(absenceOf(prefix));
+  const ended = new AbortController();
+  try {
+    await supervisor.prepare();
+    if (flags.restart === true)
+      void restartOnChanges({ copy, settings, supervisor, lock, settleMs }, ended.signal);
+    exitAs(await supervisor.run());
+  } finally {
+    ended.abort();
+    await Promise.all([supervisor.deregister(), lock?.release()]);
   }
 }

@@ -7,7 +7,15 @@ import { listedBriefly } from '../../util/format.js';
 import { UsageError } from '../shared/command.js';
 import type { PrefixKeys } from './keyCopy.js';
 
-export type Variables = ReadonlyMap<string, string>;
+type Variables = ReadonlyMap<string, string>;
+
+/** Variables, and the keys that have given them. */
+export interface Settings {
+  readonly variables: Variables;
+  readonly prefixes: readonly PrefixKeys[];
+  /** The revision at which the keys were read. */
+  readonly revision: number;
+}
 
 export interface VariableRules {
   readonly keepCase?: boolean;

@@ -40,6 +40,8 @@ interface Launch {
   readonly input?: string;
   /** Aborted when the lock under which the command runs is lost. */
   readonly lost?: AbortSignal;
+  /** Learns that the command has exited without a stop. It may call `terminate`, to end the children that are left. */
+  readonly onOwnExit?: (ending: Ending) => void;
 }
 
 /**
@@ -117,6 +119,7 @@ export class ChildCommand {
         throw new CommandError(`cannot run ${this.words[0] ?? ''}: ${messageOf(error)}`, code);
       });
       this.hasExited = true;
+      if (this.stopBehind(ending) === undefined) launch.onOwnExit?.(ending);
       await this.stopChildren(ending, lost);
       if (!lost.aborted && nowMs() < this.killAtMs) return ending;
       this.processes?.kill();
@@ -181,9 +184,13 @@ export class ChildCommand {
     this.killTimer = setTimeout(() => this.processes?.kill(), graceMs).unref();
   }
 
+  private stopBehind(ending: Ending): SentSignal | undefined {
+    return this.lastStop ?? (this.lastSignal?.signal === ending ? this.lastSignal : undefined);
+  }
+
   /** After a stop, passes its signal to the children and waits for them: a shell dies at once, and leaves them running. */
   private async stopChildren(ending: Ending, lost: AbortSignal): Promise<void> {
-    const stop = this.lastStop ?? (this.lastSignal?.signal === ending ? this.lastSignal : undefined);
+    const stop = this.stopBehind(ending);
     if (stop === undefined) return;
     this.processes?.signal(stop.signal, await stop.isOfJob);
     for (let polls = 0; !lost.aborted && this.processes?.areRunning === true; polls += 1) {
@@ -209,6 +216,11 @@ export class ChildCommand {
 /** The exit code that a shell reports. */
 export function shellCodeOf(ending: Ending): number {
   return typeof ending === 'number' ? ending : exitCodeOf(ending);
+}
+
+/** Completes a sentence such as "the command has ...". */
+export function endingText(ending: Ending): string {
+  return typeof ending === 'number' ? `exited with code ${ending}` : `been killed by ${ending}`;
 }
 
 /**
