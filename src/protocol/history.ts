@@ -24,10 +24,8 @@ export type ArchiveUse = 'permanent' | 'noted';
 
 /** The names for which the status of an archive gives the oldest revision. By default these are all names. */
 export interface ArchivedNames {
-  readonly prefix?: string | undefined;
-  readonly name?: string | undefined;
-  /** Considers only the changes that have a note. */
-  readonly noted?: boolean | undefined;
+  /** With `noted`, only the changes that have a note are considered. */
+  readonly names?: { readonly prefix?: string | undefined; readonly name?: string; readonly noted?: boolean };
 }
 
 /** A page of the versions of one name, newest first. A removed key appears as a record with `removed`. */

@@ -40,7 +40,7 @@ export class HistorySource {
     const { of, ...names } = this.query;
     const use = await this.archiveUse();
     for (let attempt = 0; ; attempt += 1) {
-      const status = await this.store.client.getHistory(use && { ...names, noted: use === 'noted' });
+      const status = await this.store.client.getHistory(use && { names: { ...names, noted: use === 'noted' } });
       const reach = status[of].archive ?? status[of];
       try {
         return await work(Math.min(status.revision, reach.oldest + (HOLD_MARGINS[attempt] ?? 0)), reach);

@@ -25,7 +25,7 @@ interface RevertClient extends RecordReader {
   getRecords(
     names: Partial<Record<NameSpace, readonly string[]>> & { readonly at?: Moment | undefined },
   ): Promise<Records>;
-  getHistory(names?: ArchivedNames): Promise<HistoryStatus>;
+  getHistory(options?: ArchivedNames): Promise<HistoryStatus>;
   holdHistory(query: {
     readonly of: NameSpace;
     readonly prefix?: string;

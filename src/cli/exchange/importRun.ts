@@ -185,7 +185,7 @@ export class ImportRun {
     const history = (now ?? before)?.keys;
     if (history?.bytes_max === 0) return '';
     const name = findCommonPrefix([...this.written, ...ledger.unknown]);
-    const reach = history?.archive && (await readHistory(this.store, { prefix: name }))?.keys.archive;
+    const reach = history?.archive && (await readHistory(this.store, { names: { prefix: name } }))?.keys.archive;
     if (((reach ?? history)?.oldest ?? 0) > to)
       return '; the history of keys is too small to undo this import';
     if (history !== undefined && history.bytes > history.bytes_max)
@@ -214,7 +214,7 @@ const TO_UNDO = '; to undo, run: ';
 /** Undefined if the cluster does not answer. */
 export function readHistory(
   { client }: RevertStore,
-  names?: ArchivedNames,
+  options?: ArchivedNames,
 ): Promise<HistoryStatus | undefined> {
-  return client.getHistory(names).catch(() => undefined);
+  return client.getHistory(options).catch(() => undefined);
 }

@@ -48,7 +48,7 @@ export function historyCommand(program: Command): void {
   )
     .argument('[prefix]', 'show how far back the names with this prefix can be undone (default: all names)')
     .action((config: string, prefix: string | undefined, flags: Flags) =>
-      printStatus(config, flags, (client) => client.getHistory({ prefix }), prefix),
+      printStatus(config, flags, (client) => client.getHistory({ names: { prefix } }), prefix),
     );
   addOutputFlags(
     clientCommand(

@@ -30,7 +30,7 @@ export function historySource(client: MetadataClient): LogSource {
     versions: (of, name) => versionsOf(client, of, name),
     oldest: async (of, name) => {
       const { oldest, archive } = (await client.getHistory())[of];
-      return (archive && (await client.getHistory({ name }))[of].archive?.oldest) ?? oldest;
+      return (archive && (await client.getHistory({ names: { name } }))[of].archive?.oldest) ?? oldest;
     },
     hint: (scope, remedy) => otherSpaceHint(client, scope, remedy),
   };

@@ -211,7 +211,7 @@ export function withLimits(
     getChanges: (query) => client.getChanges(query, limits),
     getVersions: (query) => client.getVersions(query, limits),
     getRecords: (names) => client.getRecords(names, limits),
-    getHistory: (names) => client.getHistory({ ...names, ...limits }),
+    getHistory: (options) => client.getHistory({ ...options, ...limits }),
     holdHistory: (query) => client.holdHistory(query, limits),
     transact: (steps, options) =>
       client.transact(steps, { ...options, ...limits, ...{ [FAILS_WHEN_FULL]: true } }),

@@ -96,8 +96,8 @@ export class RecordCalls {
     return this.read('/versions', query, options);
   }
 
-  getHistory({ prefix, name, noted, ...options }: OperationOptions & ArchivedNames): Promise<HistoryStatus> {
-    return this.read('/history', { prefix, name, noted }, options);
+  getHistory({ names = {}, ...options }: OperationOptions & ArchivedNames): Promise<HistoryStatus> {
+    return this.read('/history', names, options);
   }
 
   holdHistory(query: object, options: OperationOptions): Promise<{ revision: number; for_ms: number }> {

@@ -318,7 +318,7 @@ makeMethodsStrict(MetadataClient.prototype, {
   watch: [1],
   lock: [2, ['ttlMs', 'value', 'onWait', 'onRenewal', 'fair']],
   deletePrefix: [2, ['all']],
-  getHistory: [1, ['prefix', 'name', 'noted']],
+  getHistory: [1, ['names']],
   getVersions: [2, []],
   getActivity: [2, []],
   previewForget: [2, []],

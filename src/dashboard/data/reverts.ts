@@ -19,7 +19,7 @@ export const revertStore = (note?: string, written = new RevisionSet()): RevertS
       postJson('../feed', { ...query, binary_names: binaryNames, every_change: everyChange }),
     getVersions: (query) => postJson('../versions', query),
     getRecords: (names) => postJson('../records', names),
-    getHistory: (names = {}) => postJson('../history', names),
+    getHistory: ({ names = {} } = {}) => postJson('../history', names),
     holdHistory: (query) => postJson('../history/hold', query),
     transact: (steps, { epoch }) => transact(steps, epoch, note),
   }),

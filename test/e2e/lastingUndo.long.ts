@@ -1,0 +1,59 @@
+import { expect } from 'chai';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { lastReleaseMain } from '../../lab/robustness/faults/upgrade.js';
+import { MetadataClient } from '../../src/client/index.js';
+import {
+  compactWithEtcdctl,
+  hasEtcdctl,
+  importCommit,
+  presentSettings,
+  repeat,
+  settingsOf,
+  succeed,
+  undoOf,
+  writeKeys,
+} from './lastingUndo.js';
+
+const COMMITS = 10;
+
+describe('the undo after a month of other traffic, with the default budgets', function () {
+  this.timeout(900_000);
+  afterEach(stopEverything);
+
+  for (const isUpgraded of [false, true])
+    it(`undoes ten commits in ${isUpgraded ? 'an upgraded' : 'a new'} cluster, before and after a restart`, async function () {
+      if (!hasEtcdctl) this.skip();
+      const flags = ['--etcd', '--level-after', '0'];
+      const cluster = await Cluster.start(3, {
+        durable: true,
+        flags,
+        ...(isUpgraded && { main: lastReleaseMain }),
+      });
+      const client = cluster.connect(MetadataClient);
+      for (let commit = 1; commit <= COMMITS; commit += 1) await importCommit(cluster, commit);
+      cluster.main = undefined;
+      for (const id of isUpgraded ? cluster.ids : []) await cluster.stop(id).then(() => cluster.restart(id));
+      await until(
+        'the cluster has an archive',
+        async () => (await client.getHistory()).keys.archive !== undefined,
+      );
+
+      await writeKeys(client, 1_000_000, (at) => `beats/${at % 1_000}`, 60_000);
+      await repeat(50_000, async (at) => (await client.lock(`locks/${at}`)).release());
+      await repeat(100_000, (at) => client.transact([{ key: 'counter', value: at }]));
+      await writeKeys(client, 100_000, (at) => `jobs/${at}`);
+      await compactWithEtcdctl(cluster);
+      await writeKeys(client, 300_000, (at) => `beats/${at % 1_000}`, 60_000);
+
+      for (let commit = COMMITS; commit > 0; commit -= 1) {
+        // The traffic has caused many snapshots.
+        if (commit === COMMITS / 2)
+          await cluster.kill(...cluster.ids).then(() => cluster.restart(...cluster.ids));
+        await succeed(cluster, ...undoOf(commit));
+        expect(await presentSettings(client)).to.deep.equal(settingsOf(commit - 1));
+      }
+      const { archive } = (await client.getHistory()).keys;
+      expect(archive.bytes).to.be.within(archive.bytes_max / 2, archive.bytes_max);
+    });
+});
