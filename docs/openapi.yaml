@@ -1892,7 +1892,15 @@ components:
         changes: { type: integer }
         oldest: { $ref: '#/components/schemas/Revision' }
         oldest_time: { type: string }
-        archive: { $ref: '#/components/schemas/HistoryUsage' }
+        archive:
+          type: object
+          required: [bytes_max, bytes, changes, oldest]
+          properties:
+            bytes_max: { type: integer }
+            bytes: { type: integer }
+            changes: { type: integer }
+            oldest: { $ref: '#/components/schemas/Revision' }
+            oldest_time: { type: string }
     HistoryStatus:
       type: object
       required: [revision, files, keys, files_for_ms]

@@ -218,7 +218,8 @@ export class Reference {
       (name) => (this.deletedBy.get(name) ?? Infinity) <= command.deletedByMs,
     );
     for (const name of due) {
-      if (this.past.files.budget > 0) this.past.files.compact((this.revisions.get(`file ${name}`) ?? 0) + 1);
+      const deletedAt = this.past.files.lastChanges.get(name);
+      if (deletedAt !== undefined) this.past.files.compact(deletedAt + 1);
       this.noteRemoval('files', name);
       this.forgotten.push(this.files.get(name)?.version ?? 0);
       this.files.delete(name);

@@ -24,6 +24,8 @@ export class ReferenceHistory {
   horizon = 0;
   /** The compaction revision that a client of etcd has set under a retention time. */
   hiddenBefore = 0;
+  /** By name, whether the change is still kept or not. */
+  readonly lastChanges = new Map<string, number>();
   archive: ReferenceArchive<Change> | undefined;
   /** The compacted changes that the archive gets when the entry ends. No run has more than an entry can move. */
   private moving: readonly Change[] = [];
@@ -43,6 +45,7 @@ export class ReferenceHistory {
   /** @param isAppend the previous list takes no space, because the next version contains it */
   add(name: string, revision: number, previous: NamedRecord | undefined, isAppend: boolean): void {
     if (this.budget === 0) return;
+    this.lastChanges.set(name, revision);
     const isFree = previous === undefined || 'removed' in previous || isAppend;
     const size = isFree ? 0 : bytesOfValue('value' in previous ? previous.value : previous.hashlist);
     const bytes = CHANGE_BYTES + bytesOfRecord(name, size);

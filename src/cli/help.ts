@@ -102,6 +102,7 @@ const EXAMPLES: readonly string[] = [
   'watch services/ --keys',
   'watch services/ --keys -- ./render.sh',
   'run common/ shop/ -- ./server',
+  'run shop/ --restart --check ./health --one-at-a-time locks/shop -- ./server',
   'run shop/ --restart --register services/shop/a=10.0.0.7:8080 -- ./server',
   'transact --file steps.json',
   `transact --file - <<< '{"key": "db/port", "ifRevision": 0, "value": "5432"}'`,

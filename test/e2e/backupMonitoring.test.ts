@@ -51,14 +51,14 @@ describe('the servers of a followed cluster', () => {
     expect(await poll(start)).to.equal(410);
   });
 
-  it("keep the changes that etcd's Compact discards for the next poll", async () => {
+  it("keep the changes that etcd's Compact hides for the next poll", async () => {
     store = await FollowedCluster.start(1, { flags: ['--etcd'] });
     await store.admin.transact([{ key: 'k', value: 'v' }]);
     const start = await poll();
     await store.admin.transact([{ key: 'k', delete: true }]);
     const revision = await store.client.keys.set('other', 'v');
     expect((await post('/v3/kv/compaction', { revision })).status).to.equal(200);
-    expect((await store.admin.getHistory()).keys.oldest).to.equal(revision);
+    expect((await post('/v3/kv/range', { key: 'aw==', revision: revision - 1 })).status).to.equal(400);
     expect(removedIn(await poll(start))).to.have.length(1);
   });
 

@@ -478,7 +478,7 @@ describe(`kv export, kv import and diff (seed ${SEED})`, function () {
       await client.keepHistory({ keys_bytes: needed - 1 });
       const { stderr } = await run();
       expect(stderr).to.match(/^surfstore: warning: the undo of this import needs \d+ bytes/);
-      expect(stderr).to.include('the undo works only until the next write');
+      expect(stderr).to.include('the undo may work only until the next write');
       expect((await client.getHistory()).keys.bytes).to.equal(needed);
     } finally {
       await client.keepHistory({ keys_bytes: keys.bytes_max });

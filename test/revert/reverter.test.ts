@@ -16,7 +16,7 @@ describe('a revert that takes longer than its hold', () => {
     const client = {
       holdHistory: (query: object) =>
         holds.push(query) === 2 ? Promise.reject(failure) : Promise.resolve({ revision: 7, for_ms: HOLD_MS }),
-      getHistory: () => Promise.resolve({ revision: 9 }),
+      getHistory: () => Promise.resolve({ revision: 9, keys: {} }),
       // The listing lasts as long as two holds, and then fails.
       getChanges: async () => {
         for (let ms = 0; ms < 2 * HOLD_MS; ms += 1_000) {

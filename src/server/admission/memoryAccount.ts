@@ -177,10 +177,11 @@ export class MemoryAccount {
     return Math.max(basic, Math.floor(STATE_SHARE * this.computeCapacity(heapBytes)));
   }
 
+  /** An archive counts only as far as it is used, because most clusters never fill one. */
   private get budgetBytes(): number {
     const { files, keys } = this.parts.state;
     return [files, keys].reduce(
-      (sum, { history }) => sum + history.retention.bytesMax + (history.archived?.bytesMax ?? 0),
+      (sum, { history }) => sum + history.retention.bytesMax + (history.archived?.bytes ?? 0),
       0,
     );
   }

@@ -40,9 +40,8 @@ function hasDefaults({ files, keys }: ServiceState): boolean {
 
 function isCutByBudget(history: HistorySummary): boolean {
   const { archived, retention } = history;
-  const isCut =
-    archived === undefined ? retention.compactedByBudget : history.oldestFor(ALL) > archived.start;
-  return isCut && isTooYoung(history);
+  const hasLost = archived === undefined || history.oldestFor(ALL) > archived.start;
+  return retention.compactedByBudget && hasLost && isTooYoung(history);
 }
 
 function isTooYoung(history: HistorySummary): boolean {

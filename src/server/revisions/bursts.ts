@@ -5,7 +5,7 @@ import { type Attribution, type AuthorFilter, matcherOf } from '../../protocol/a
 import type { Moment } from '../../protocol/history.js';
 import type { NamedChange, NameSpace } from '../../protocol/records.js';
 import { isAttributesEntry, folderOf } from '../../protocol/treeNames.js';
-import type { Life } from '../stateMachine/history.js';
+import type { Life } from '../stateMachine/change.js';
 import type { SharedAuthor } from '../stateMachine/historyAuthors.js';
 
 /** A name changes frequently if it has this many further changes within the time. A longer pause ends such a burst. */

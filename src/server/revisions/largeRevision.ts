@@ -1,6 +1,7 @@
 import { type ByteString, bytesOfName } from '../../protocol/binaryNames.js';
 import type { NamedChange } from '../../protocol/records.js';
-import { type Change, historyOf } from '../stateMachine/history.js';
+import type { Change } from '../stateMachine/change.js';
+import { historyOf } from '../stateMachine/history.js';
 import { isWithin } from '../stateMachine/keyRange.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { type NameRange, workOf } from '../stateMachine/sortedKeys.js';

@@ -174,10 +174,11 @@ export class HistoryService {
     const revision = revisionOfMoment(state, [of], at);
     // The revert of a commit needs only the changes with a note. Its reads check whatever else is needed.
     requireArchived(state, of, revision, { prefix, isExact, isNoted: of === 'keys' });
-    const { bytesMax, hold } = state[of].history.retention;
-    // A revert that is resumed has passed this check, and its own writes must not count twice.
+    const { bytesMax, hold, compactionRevision } = state[of].history.retention;
+    // A revert that is resumed has passed this check, and its own writes must not count twice. A revert of keys reads
+    // all values first, and gains nothing from room in a queue that its source has left.
     const bytes =
-      hold?.revision === revision
+      hold?.revision === revision || (of === 'keys' && revision < compactionRevision)
         ? 0
         : await inSlices(state.reading(bytesForRevert(state, of, revision, isSelected)));
     if (bytes > 2 * bytesMax)

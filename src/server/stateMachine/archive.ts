@@ -1,5 +1,5 @@
-import type { Change } from './history.js';
-import { ArchiveTree } from './archiveTree.js';
+import type { Change } from './change.js';
+import { ArchiveTree, type Gap } from './archiveTree.js';
 import { estimatePadding } from './footprint.js';
 import { HistoryAuthors } from './historyAuthors.js';
 import type { DateMark } from './historyDates.js';
@@ -19,7 +19,7 @@ interface Place {
   readonly position: number;
 }
 
-export interface ArchivedChange<Stored> extends Change<Stored>, Place {
+interface ArchivedChange<Stored> extends Change<Stored>, Place {
   earlier: ArchivedChange<Stored> | undefined;
   later: ArchivedChange<Stored> | undefined;
 }
@@ -152,7 +152,7 @@ export class Archive<Stored> {
     });
   }
 
-  private remove(change: ArchivedChange<Stored>, gap?: readonly [number, number]): void {
+  private remove(change: ArchivedChange<Stored>, gap?: Gap): void {
     if (change.later === undefined && !change.isPermanent) this.removedNames.delete(change.name);
     this.tree.remove(change, gap);
     this.order.delete(change);

@@ -5,7 +5,8 @@ import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../prot
 import { completed, type Sliced } from '../../util/slices/sliced.js';
 import type { IndexNeed, Revised } from './changeIndex.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
-import { type Change, historyOf } from './history.js';
+import type { Change } from './change.js';
+import { historyOf } from './history.js';
 import {
   CHANGES_PER_SLICE,
   revisionOfMoment,

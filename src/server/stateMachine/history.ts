@@ -1,10 +1,10 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
-import type { NamedChange } from '../../protocol/records.js';
 import { Archive, ARCHIVE_BYTES_MAX, ARCHIVE_FOR_MS, type Names } from './archive.js';
 import type { AuthorText } from './entry/author.js';
+import type { Change, Life } from './change.js';
 import type { Revised } from './changeIndex.js';
 import { estimatePadding, type Footprint } from './footprint.js';
-import { HistoryAuthors, type SharedAuthor } from './historyAuthors.js';
+import { HistoryAuthors } from './historyAuthors.js';
 import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
 import { bytesOfRecord, CHANGE_BYTES } from '../../protocol/sizes.js';
@@ -18,34 +18,6 @@ const LINKS_PER_SLICE = 500;
 const UNLINKED_MAX = 100_000;
 /** How many changes each entry moves to the archive: as many as a transaction can add. Replicated. */
 const MOVES_PER_ENTRY = 10_000;
-
-/** What a name is before or after a change. `deleted` includes a name that never existed. */
-export type Life = 'deleted' | 'expiring' | 'permanent';
-
-/** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
-export interface Change<Stored> extends NamedChange {
-  /** Undefined if the name did not exist. */
-  readonly previous: Stored | undefined;
-  /** Whether `previous` is a list that the next version has only extended, so that it takes no space of its own. */
-  readonly isShared: boolean;
-  readonly bytes: number;
-  /** False for a removal. After loading a snapshot this is right only for a name's last change; use `writtenBy`. */
-  readonly exists: boolean;
-  /** Whether it wrote a file, or a key without a lease and a time to live. */
-  isPermanent: boolean;
-  /** The bytes of a removed name, if they are known. */
-  readonly nameBytes: ByteString | undefined;
-  /** Undefined if no author was recorded. */
-  by: SharedAuthor | undefined;
-  isLinked: boolean;
-  /** True once the change was discarded, or copied to the archive. It may still be in memory. */
-  hasLeft: boolean;
-  /** Its copy in the archive. */
-  copy: Change<Stored> | undefined;
-  /** The adjacent changes of the same name. */
-  earlier: Change<Stored> | undefined;
-  later: Change<Stored> | undefined;
-}
 
 /** The replicated state of a history besides its changes and dates. */
 export interface Retention {

@@ -1,6 +1,7 @@
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { ChangeTracker } from './changeIndex.js';
-import { History, type HistorySummary, type Life, type Versioned } from './history.js';
+import type { Life } from './change.js';
+import { History, type HistorySummary, type Versioned } from './history.js';
 import type { Footprint } from './footprint.js';
 import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import { type HeldValue, passAsJson } from './longValues.js';

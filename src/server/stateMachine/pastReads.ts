@@ -13,7 +13,8 @@ import type {
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { Names } from './archive.js';
 import type { Revised } from './changeIndex.js';
-import { type Change, type History, historyOf, type HistorySummary } from './history.js';
+import type { Change } from './change.js';
+import { type History, historyOf, type HistorySummary } from './history.js';
 import type { SharedAuthor } from './historyAuthors.js';
 import { revisionAt } from './historyDates.js';
 import type { Revisions } from './revisions.js';

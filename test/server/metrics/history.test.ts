@@ -65,7 +65,7 @@ describe('the metrics of history and leases', () => {
       steps: [{ file: 'large', hashlist: ['x'.repeat(HISTORY_BYTES / 16)] }],
     };
     await commit({ type: 'keepHistory', files_bytes: HISTORY_BYTES, files_for_ms: FILES_FOR_MS });
-    await commit(...Array<Command>(20).fill(writeLargeFile));
+    await commit(...Array<Command>(40).fill(writeLargeFile));
     expect(await alerts()).to.deep.equal([0, 0]);
     await commit({ type: 'retainHistory', files_for_ms: FILES_FOR_MS, keys_for_ms: FILES_FOR_MS });
     expect(await alerts()).to.deep.equal([1, 1]);

@@ -43,6 +43,7 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
     '{"type":"kvTxn","compare":[{"key":"a","target":"created","is":"=","operand":"0"}],"success":[{"put":"a","value":"b"},{"read":{"revision":0}}],"failure":[{"delete":{"key":"a","end":"b"}}]}',
     'txn 2',
   ],
+  trimHistory: ['{"type":"trimHistory","of":"keys","revision":113,"archiveBytes":500}', 'trim keys'],
   addTokens: [
     `{"type":"addTokens","tokens":[{"digest":"${DIGEST}","name":"ci","permissions":"read","expires_at":5}]}`,
     'tokens',
