@@ -112,6 +112,28 @@ describe('a commit of settings', () => {
         .and.include('so nothing is written');
     });
 
+  for (const { title, first, ours, theirs } of [
+    { title: 'only adds keys', first: OLD, ours: NEW, theirs: { ...OLD, replica: 'db3' } },
+    { title: 'fills the empty prefix with other keys', first: {}, ours: NEW, theirs: { replica: 'db3' } },
+  ])
+    describe(`with --delete-missing, overtaken by a commit that ${title}`, () => {
+      async function compete(stamp: (note: string) => State) {
+        const commit = (note: string, state: State) =>
+          importOf(note, { ...state, ...stamp(note) }, '--delete-missing', 'app/');
+        if (Object.keys(first).length > 0) await succeed(commit('first', first));
+        const { status } = await runOvertaken(commit('ours', ours), () => succeed(commit('theirs', theirs)));
+        return [status, (await present()).state];
+      }
+
+      it('keeps the added keys, because no condition names them', async () => {
+        expect(await compete(() => ({}))).to.deep.equal([0, { ...theirs, ...ours }]);
+      });
+
+      it('writes nothing if each file has a key that names its commit', async () => {
+        expect(await compete((commit) => ({ commit }))).to.deep.equal([1, { ...theirs, commit: 'theirs' }]);
+      });
+    });
+
   it('writes nothing if one of its keys has a time to live, and its dry run says so', async () => {
     await succeed(importOf('first', OLD));
     await client.transact([{ key: 'app/password', value: OLD.password, ttl_ms: 3_600_000 }]);
