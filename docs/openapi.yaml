@@ -1852,6 +1852,14 @@ components:
           type: integer
           minimum: 0
           description: The epoch of `/blocks/stored`; the transaction is refused if a garbage collection has begun since.
+        unchanged:
+          type: object
+          required: [prefix, since]
+          additionalProperties: false
+          description: The condition that no permanent key with the prefix has changed after that revision.
+          properties:
+            prefix: { type: string }
+            since: { $ref: '#/components/schemas/Revision' }
         request:
           description: Instead of `Idempotency-Key`, a name for this request, or `{clientId, sequence}`.
         timeout_ms:

@@ -327,6 +327,8 @@ export class Reference {
         if ((command.epoch ?? this.epoch) !== this.epoch) return 'epochMoved';
         for (const [position, step] of command.steps.entries())
           if (!this.holds(step)) return `conflict:${position}`;
+        if (command.unchanged && !this.past.keys.isUnchanged(command.unchanged))
+          return `conflict:${command.steps.length}`;
         const impossible = command.steps.find((step) => !this.isPossible(step));
         if (impossible !== undefined) return 'file' in impossible ? 'refused' : 'missing';
         for (const step of command.steps) this.perform(step);

@@ -50,6 +50,11 @@ export class ReferenceArchive<Change extends Sized> {
     return Math.max(this.start, neighbor === undefined ? lost : beside);
   }
 
+  oldestUnder(prefix: string): number {
+    const inside = [...this.prefixes].filter(([each]) => each.startsWith(prefix));
+    return Math.max(this.oldestFor(prefix), ...inside.map(([, { lost }]) => lost));
+  }
+
   private victimUnder(prefix: string): Change | undefined {
     const children = this.childrenOf(prefix).map((child) => ({ child, bytes: this.bytesUnder(child) }));
     const ownBytes = children.reduce((rest, { bytes }) => rest - bytes, this.bytesUnder(prefix));

@@ -1,4 +1,4 @@
-import type { NamedChange, NamedRecord } from '../../src/protocol/records.js';
+import type { NamedChange, NamedRecord, UnchangedPrefix } from '../../src/protocol/records.js';
 import type { Revised } from '../../src/server/stateMachine/changeIndex.js';
 import type { History } from '../../src/server/stateMachine/history.js';
 import { bytesOfRecord, bytesOfValue } from '../../src/protocol/sizes.js';
@@ -110,6 +110,12 @@ export class ReferenceHistory {
 
   isReadable(revision: number): boolean {
     return this.budget > 0 && revision >= this.compacted;
+  }
+
+  isUnchanged({ prefix, since }: UnchangedPrefix): boolean {
+    const isLater = ({ name, revision, isArchivable }: Change): boolean =>
+      revision > since && isArchivable === true && name.startsWith(prefix);
+    return since >= (this.archive?.oldestUnder(prefix) ?? Infinity) && !this.kept.some(isLater);
   }
 
   /** Whether the archive proves what a file was at a revision. */

@@ -103,6 +103,7 @@ export type {
   NamedRecord,
   Step,
   TransactionOutcome,
+  UnchangedPrefix,
   RecordOf,
   FileRecord,
   KeyRecord,

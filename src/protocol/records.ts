@@ -119,7 +119,16 @@ export interface KeyStep extends BaseStep {
 /** A step of a transaction. */
 export type Step = FileStep | KeyStep;
 
-/** The result of `transact`: the revision of all its changes, or the position of the first step whose condition failed. */
+/** A condition of a whole transaction: no permanent key with the prefix has changed after the revision `since`. */
+export interface UnchangedPrefix {
+  readonly prefix: string;
+  readonly since: number;
+}
+
+/**
+ * The result of `transact`: the revision of all its changes, or the position of the first step whose condition failed.
+ * An {@link UnchangedPrefix} has the position after the last step.
+ */
 export type TransactionOutcome =
   | { readonly applied: true; readonly revision: number }
   | { readonly applied: false; readonly failed: number };

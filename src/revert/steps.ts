@@ -1,6 +1,12 @@
 // Writes the steps of a revert or an import, in one transaction or in batches.
 import { blocksOfEntry } from '../protocol/attributeLines.js';
-import { type Step, STEPS_MAX, type TransactionOutcome, versionOf } from '../protocol/records.js';
+import {
+  type Step,
+  STEPS_MAX,
+  type TransactionOutcome,
+  versionOf,
+  type UnchangedPrefix,
+} from '../protocol/records.js';
 import { byteLength } from '../protocol/treeNames.js';
 import { messageOf } from '../util/errors.js';
 import { type Comparison, growthOf } from './plan.js';
@@ -93,15 +99,21 @@ export class StepWriter {
    * @param checks steps that only have a condition
    * @throws RevertError if the servers refuse the size of the request
    */
-  async writeAtomically(steps: readonly Step[], checks: readonly Step[] = []): Promise<boolean> {
+  async writeAtomically(
+    steps: readonly Step[],
+    checks: readonly Step[] = [],
+    unchanged?: UnchangedPrefix,
+  ): Promise<boolean> {
     const { store, report } = this;
     if (steps.length === 0) return true;
     const sent = [...steps.map((step) => shorten(step)[0]), ...checks];
-    const outcome = await store.client.transact(sent, { epoch: undefined }).catch((error: unknown) => {
-      throw store.kindOf(error) === 'tooLarge' ? tooLargeError(messageOf(error)) : error;
-    });
+    const outcome = await store.client
+      .transact(sent, { epoch: undefined, unchanged })
+      .catch((error: unknown) => {
+        throw store.kindOf(error) === 'tooLarge' ? tooLargeError(messageOf(error)) : error;
+      });
     if (outcome.applied) reportSteps(steps, report);
-    else for (const step of sent.splice(outcome.failed, 1)) report.fail(nameOf(step), CONCURRENT_WRITE);
+    else report.fail(sent.map(nameOf)[outcome.failed] ?? unchanged?.prefix ?? '', CONCURRENT_WRITE);
     return outcome.applied;
   }
 

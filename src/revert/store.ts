@@ -8,6 +8,7 @@ import type {
   Records,
   Step,
   TransactionOutcome,
+  UnchangedPrefix,
 } from '../protocol/records.js';
 
 /** A revert, or the revert of one name, is not possible. The message says why, and what to do. */
@@ -34,7 +35,7 @@ interface RevertClient extends RecordReader {
   }): Promise<{ readonly revision: number; readonly for_ms: number }>;
   transact(
     steps: readonly Step[],
-    options: { readonly epoch: number | undefined },
+    options: { readonly epoch: number | undefined; readonly unchanged?: UnchangedPrefix | undefined },
   ): Promise<TransactionOutcome>;
 }
 

@@ -16,7 +16,7 @@ type State = Map<string, string>;
 const PREFIX = 'app/';
 const PIPELINES = ['blue', 'green'];
 const OWN_KEYS = 500;
-const SHARED_KEYS = STEPS_MAX - PIPELINES.length * OWN_KEYS - 1;
+const SHARED_KEYS = STEPS_MAX - PIPELINES.length * OWN_KEYS;
 /** The run lasts until it has had this many commits and kills of each pipeline, and kills of the leader. */
 const EVENTS_MIN = 3;
 
@@ -41,15 +41,12 @@ function applyTo(state: State, records: Iterable<RecordOf<'keys'>>): State {
   return state;
 }
 
-/**
- * A commit of all 10,000 keys, one that lacks the other pipeline's keys, or one that leaves most keys unchanged. One key
- * names the commit, because an import does not notice a competitor that only adds keys (docs/reference/export.md).
- */
+/** A commit of all 10,000 keys, one that lacks the other pipeline's keys, or one that leaves most keys unchanged. */
 function drawCommit(random: Prng, pipeline: string, note: string, present: State): State {
   const shared = keysOf('shared', SHARED_KEYS, note);
   const all = [...shared, ...PIPELINES.flatMap((group) => [...keysOf(group, OWN_KEYS, note)])];
   const base = random.pick<Iterable<[string, string]>>([all, shared, present]);
-  return new Map([...base, ...keysOf(pipeline, OWN_KEYS, note), [`${PREFIX}commit`, note]]);
+  return new Map([...base, ...keysOf(pipeline, OWN_KEYS, note)]);
 }
 
 describe(`imports of 10,000 keys on three durable servers (seed ${SEED})`, () => {

@@ -116,23 +116,26 @@ describe('a commit of settings', () => {
     { title: 'only adds keys', first: OLD, ours: NEW, theirs: { ...OLD, replica: 'db3' } },
     { title: 'fills the empty prefix with other keys', first: {}, ours: NEW, theirs: { replica: 'db3' } },
   ])
-    describe(`with --delete-missing, overtaken by a commit that ${title}`, () => {
-      async function compete(stamp: (note: string) => State) {
-        const commit = (note: string, state: State) =>
-          importOf(note, { ...state, ...stamp(note) }, '--delete-missing', 'app/');
-        if (Object.keys(first).length > 0) await succeed(commit('first', first));
-        const { status } = await runOvertaken(commit('ours', ours), () => succeed(commit('theirs', theirs)));
-        return [status, (await present()).state];
-      }
-
-      it('keeps the added keys, because no condition names them', async () => {
-        expect(await compete(() => ({}))).to.deep.equal([0, { ...theirs, ...ours }]);
-      });
-
-      it('writes nothing if each file has a key that names its commit', async () => {
-        expect(await compete((commit) => ({ commit }))).to.deep.equal([1, { ...theirs, commit: 'theirs' }]);
-      });
+    it(`writes nothing with --delete-missing if it is overtaken by a commit that ${title}`, async () => {
+      const commit = (note: string, state: State) => importOf(note, state, '--delete-missing', 'app/');
+      if (Object.keys(first).length > 0) await succeed(commit('first', first));
+      const { status, stderr } = await runOvertaken(commit('ours', ours), () =>
+        succeed(commit('theirs', theirs)),
+      );
+      expect([status, (await present()).state]).to.deep.equal([1, theirs]);
+      expect(stderr).to.include('"app/"').and.include('so nothing is written');
     });
+
+  it('is not disturbed by a key that expires, or by one beside its prefix', async () => {
+    const others = [
+      { key: 'app/lock', value: 1, ttl_ms: 60_000 },
+      { key: 'apple', value: 1 },
+    ];
+    const { status } = await runOvertaken(importOf('ours', NEW, '--delete-missing', 'app/'), () =>
+      client.transact(others),
+    );
+    expect(status).to.equal(0);
+  });
 
   it('writes nothing if one of its keys has a time to live, and its dry run says so', async () => {
     await succeed(importOf('first', OLD));

@@ -23,7 +23,8 @@ export async function planImport(
   prefix: string | undefined,
 ): Promise<{ readonly comparison: Comparison; readonly plan: Plan }> {
   const scope = prefixScope('keys', prefix ?? '');
-  const present = new Map(prefix === undefined ? [] : (await listCluster(store.client, scope)).records);
+  const listing = prefix === undefined ? undefined : await listCluster(store.client, scope);
+  const present = new Map(listing?.records);
   const names = [...records.keys()].filter((name) => prefix === undefined || !name.startsWith(prefix));
   await withProgress('comparing', 'keys', async (progress) => {
     let done = 0;
@@ -34,7 +35,7 @@ export async function planImport(
     }
   });
   const past = new HistorySource(store, scope).pastOf({ records, revision: 0 });
-  const comparison = { ...scope, past, present: { records: present, revision: 0 } };
+  const comparison = { ...scope, past, present: { records: present, revision: listing?.revision ?? 0 } };
   return { comparison, plan: planRevert(comparison) };
 }
 

@@ -2,7 +2,7 @@
 import { stepOnKey } from '../../protocol/binaryNames.js';
 import type { ArchivedNames, HistoryStatus } from '../../protocol/history.js';
 import type { Listing } from '../../protocol/pagedReads.js';
-import { liveRecord, type Step } from '../../protocol/records.js';
+import { liveRecord, type Step, type UnchangedPrefix } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
 import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
 import { StepWriter } from '../../revert/steps.js';
@@ -89,7 +89,7 @@ export class ImportRun {
               reason === CONCURRENT_WRITE ? 'another client has changed it meanwhile' : reason,
             ),
         });
-        if (this.withheld === undefined) await this.writeSteps(report);
+        if (this.withheld === undefined) await this.writeSteps(report, this.guard(history));
       });
     } catch (error) {
       this.nameFailures('could not be imported');
@@ -124,14 +124,21 @@ export class ImportRun {
     return names.map((name) => ({ ...stepOnKey(name), ifRevision: records.get(name)?.revision ?? 0 }));
   }
 
-  private async writeSteps(report: Report): Promise<void> {
+  /** No step names a key that another client creates under the prefix of `--delete-missing`, which alone is listed. */
+  private guard(history: HistoryStatus | undefined): UnchangedPrefix | undefined {
+    const { name: prefix, present } = this.comparison;
+    const isGuarded = this.mustBeAtomic && present.revision > 0 && history?.keys.archive !== undefined;
+    return isGuarded ? { prefix, since: present.revision } : undefined;
+  }
+
+  private async writeSteps(report: Report, guard: UnchangedPrefix | undefined): Promise<void> {
     const { plan, comparison, mode } = this;
     const writer = new StepWriter(this.store, comparison, report, mode.transactionKeys);
     const { writes, deletions } = orderSteps(plan, comparison);
     const steps = [...deletions, ...writes];
     const prefersAtomic = mode.isCommit || (this.hasDeletions && this.failures.size === 0);
     if (this.mustBeAtomic || (prefersAtomic && writer.fitsOneBatch(steps))) {
-      if (!(await writer.writeAtomically(steps, this.checks()))) this.withheld = 'written';
+      if (!(await writer.writeAtomically(steps, this.checks(), guard))) this.withheld = 'written';
       return;
     }
     await writer.write(writes, plan.texts);
@@ -185,7 +192,8 @@ export class ImportRun {
     const history = (now ?? before)?.keys;
     if (history?.bytes_max === 0) return '';
     const name = findCommonPrefix([...this.written, ...ledger.unknown]);
-    const reach = history?.archive && (await readHistory(this.store, { names: { prefix: name } }))?.keys.archive;
+    const reach =
+      history?.archive && (await readHistory(this.store, { names: { prefix: name } }))?.keys.archive;
     if (((reach ?? history)?.oldest ?? 0) > to)
       return '; the history of keys is too small to undo this import';
     if (history !== undefined && history.bytes > history.bytes_max)

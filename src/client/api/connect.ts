@@ -89,11 +89,12 @@ export class Client<Extra extends object = object> {
     steps: readonly Step[],
     options: TransactionOptions & Pick<WriteOptions, 'lock'> = {},
   ): Promise<TransactionOutcome> {
-    const limits = requireOptions(options, ['lock', 'request', 'epoch']);
+    const limits = requireOptions(options, ['lock', 'request', 'epoch', 'unchanged']);
     return transactUnder(this.client, options, steps, {
       ...limits,
       request: options.request,
       epoch: options.epoch,
+      unchanged: options.unchanged,
     });
   }
 

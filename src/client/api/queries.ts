@@ -1,6 +1,6 @@
 // The arguments of the calls that use revisions.
 import type { Moment } from '../../protocol/history.js';
-import type { NameSpace } from '../../protocol/records.js';
+import type { NameSpace, UnchangedPrefix } from '../../protocol/records.js';
 import type { OperationOptions } from '../cluster/operation.js';
 
 /** Selects a page of a listing or of its change feed. */
@@ -56,6 +56,8 @@ export interface HistoryQuery {
 export interface TransactionOptions extends OperationOptions {
   /** As in {@link SurfStoreClient.updateFileNamed}. */
   readonly epoch?: number | undefined;
+  /** A further condition, which needs a history of keys. */
+  readonly unchanged?: UnchangedPrefix | undefined;
   /** A unique string such as a UUID, or [a session and its sequence number](../../../docs/reference/key-value.md#writes-that-take-effect-once). */
   readonly request?: string | { readonly clientId: string; readonly sequence: number } | undefined;
 }

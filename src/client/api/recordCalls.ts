@@ -80,7 +80,7 @@ export class RecordCalls {
     const caller = this.connection.records;
     // A null id would be sent as none, and a retry could then be applied twice.
     const request = options.request ?? undefined;
-    const plainFor = transactionCall(steps, options.epoch);
+    const plainFor = transactionCall(steps, options.epoch, options.unchanged);
     const note = this.connection.note === undefined ? this.note : undefined;
     const callFor: typeof plainFor = note === undefined ? plainFor : (id) => ({ ...plainFor(id), note });
     const outcome = await (request === undefined

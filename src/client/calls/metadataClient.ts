@@ -314,7 +314,7 @@ export class MetadataClient {
 makeMethodsStrict(MetadataClient.prototype, {
   getRecords: [2, []],
   getChanges: [2, []],
-  transact: [2, ['epoch', 'request']],
+  transact: [2, ['epoch', 'unchanged', 'request']],
   watch: [1],
   lock: [2, ['ttlMs', 'value', 'onWait', 'onRenewal', 'fair']],
   deletePrefix: [2, ['all']],

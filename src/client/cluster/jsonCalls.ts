@@ -3,7 +3,7 @@ import { noteHeaders } from '../../protocol/authors.js';
 import { HttpError } from '../../wire/http/client.js';
 import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
 import { errorTable, type FailureOutcome } from '../../protocol/errors.js';
-import type { Step } from '../../protocol/records.js';
+import type { Step, UnchangedPrefix } from '../../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { Protocol } from './caller.js';
 import { denialOf } from './denials.js';
@@ -154,9 +154,11 @@ async function sendRecordCall(
 export function transactionCall(
   steps: readonly Step[],
   epoch?: number,
+  unchanged?: UnchangedPrefix,
 ): (request: RecordCall['request']) => RecordCall {
+  const guard = unchanged === undefined ? '' : `,"unchanged":${jsonOf(unchanged, 'unchanged')}`;
   const condition = epoch === undefined ? '' : `,"epoch":${jsonOf(epoch, 'epoch')}`;
-  const members = `"steps":${jsonOf(steps, 'steps')}${condition}`;
+  const members = `"steps":${jsonOf(steps, 'steps')}${condition}${guard}`;
   return (request) => ({ path: '/transactions', members, request });
 }
 

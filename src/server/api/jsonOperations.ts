@@ -28,6 +28,7 @@ import {
   checkArchivedNames,
   checkChangeQuery,
   checkSteps,
+  checkUnchanged,
   checkVersionQuery,
   checkSpace,
   checkLeaseId,
@@ -152,7 +153,7 @@ function revisionOperations(service: RecordService, names: ServerOptions['names'
       parameter: 'transaction',
       path: '/transactions',
       needs: 'prefix write',
-      members: ['steps', 'epoch', 'request'],
+      members: ['steps', 'epoch', 'unchanged', 'request'],
       example: '{"steps": [{"key": "color", "ifRevision": 0, "value": "red"}]}',
       help:
         'Takes {steps, epoch, request}, and performs all steps or none. A step has file or key, may have the condition ' +
@@ -164,6 +165,7 @@ function revisionOperations(service: RecordService, names: ServerOptions['names'
           steps instanceof Promise ? await steps : steps,
           numberIn(given, 'epoch', Number.MAX_SAFE_INTEGER),
           context,
+          checkUnchanged(given['unchanged']),
         );
       },
     },

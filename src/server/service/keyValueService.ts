@@ -8,6 +8,7 @@ import {
   type KeyRecord,
   type Step,
   type TransactionOutcome,
+  type UnchangedPrefix,
 } from '../../protocol/records.js';
 import { referToCopy, referToStored } from '../revisions/referredValues.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
@@ -60,10 +61,11 @@ export class KeyValueService {
     steps: readonly Step[],
     epoch: number | undefined,
     context: RequestContext,
+    unchanged?: UnchangedPrefix,
   ): Promise<TransactionOutcome> {
     for (const step of steps)
       if ('value' in step && isDotKey(step.key)) await this.requireExisting(step.key, context);
-    const result = await this.log.propose({ type: 'transact', steps, epoch }, context);
+    const result = await this.log.propose({ type: 'transact', steps, epoch, unchanged }, context);
     const outcome = transactionOutcomeOf(result);
     if (outcome === undefined) throw obstacleOf(result, steps);
     return outcome;

@@ -8,7 +8,14 @@ import { ServiceError } from '../../protocol/errors.js';
 import { doubtfulTimeText, type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { InputError, TooLargeError } from '../../protocol/inputError.js';
 import { siblingProblem } from '../../protocol/prefixes.js';
-import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
+import type {
+  ChangePage,
+  Records,
+  Step,
+  TransactionOutcome,
+  NameSpace,
+  UnchangedPrefix,
+} from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
 import type { Replica } from '../replica/replica.js';
@@ -89,11 +96,14 @@ export class RecordService {
     steps: readonly Step[],
     epoch: number | undefined,
     context: RequestContext,
+    unchanged?: UnchangedPrefix,
   ): Promise<TransactionOutcome> {
     requireAnyPrefix(context, 'write');
+    if (unchanged !== undefined) await this.requireArchive(unchanged, context);
     if (!isAtLeast(context.principal.level, 'write')) for (const step of steps) requireStep(context, step);
     const leases = permits(context.principal, 'write', 'keys', '') ? [] : leasesIn(steps);
-    if (leases.length === 0 && !this.outpacesExpiry(steps)) return this.keys.transact(steps, epoch, context);
+    if (leases.length === 0 && !this.outpacesExpiry(steps))
+      return this.keys.transact(steps, epoch, context, unchanged);
     const { deadline = new Deadline(TIMEOUT_MS) } = context;
     const limited = { ...context, deadline };
     await this.log.linearizableRead(limited);
@@ -103,7 +113,17 @@ export class RecordService {
         throw new ServiceError('overloaded', 'keys expire faster than they can be removed; try again later');
       await sleep(OVERDUE_POLL_MS, undefined, { ref: false });
     }
-    return this.keys.transact(steps, epoch, limited);
+    return this.keys.transact(steps, epoch, limited, unchanged);
+  }
+
+  /** An archive also proves that all servers know the condition. */
+  private async requireArchive({ prefix }: UnchangedPrefix, context: RequestContext): Promise<void> {
+    requireName(context, 'read', 'keys', prefix);
+    await this.log.linearizableRead(context);
+    if (this.state.keys.history.archived === undefined)
+      throw new InputError(
+        'the condition "unchanged" needs a history of keys with an archive; see history status',
+      );
   }
 
   /** Atomically deletes the keys with a prefix, and returns their number. */

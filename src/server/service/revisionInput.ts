@@ -11,6 +11,7 @@ import {
   TTL_MS_MIN,
   type Step,
   type NameSpace,
+  type UnchangedPrefix,
 } from '../../protocol/records.js';
 import type { Sliced } from '../../util/slices/sliced.js';
 import type { ChangesPosition } from '../revisions/allChanges.js';
@@ -19,7 +20,7 @@ import type { Names } from '../stateMachine/archive.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isWholeNumber } from '../stateMachine/revisions.js';
-import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transactionSteps.js';
+import { FILE_MEMBERS, KEY_MEMBERS, isUnchangedPrefix } from '../stateMachine/transactionSteps.js';
 import { checkKey, checkValue, checkAnyKey, isBinaryKey } from '../../protocol/keyInput.js';
 import { checkBound, checkPageLimit, checkRange } from './argumentChecks.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
@@ -266,4 +267,12 @@ export function checkLeaseId(id: unknown): string {
 /** The options of `gethistory`. @throws InputError */
 export function checkArchivedNames({ prefix = null, name = null, noted }: JsonObject): Names {
   return { ...checkChangeQuery({ of: 'keys', prefix, name }), isNoted: checkFlag('noted', noted) };
+}
+
+/** The member `unchanged` of `transact`; null counts as omitted. @throws InputError */
+export function checkUnchanged(given: unknown = null): UnchangedPrefix | undefined {
+  if (given === null) return undefined;
+  if (!isUnchangedPrefix(given))
+    throw new InputError('unchanged must be {prefix, since}, where since is a revision');
+  return { prefix: checkBound('prefix', given.prefix), since: given.since };
 }

@@ -11,7 +11,7 @@ import {
 import { bytesOfName } from '../../protocol/binaryNames.js';
 import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { hasFeature, LEVEL_OF } from './features.js';
-import type { Step } from '../../protocol/records.js';
+import type { Step, UnchangedPrefix } from '../../protocol/records.js';
 import {
   type Deduplicated,
   type Definition,
@@ -30,6 +30,7 @@ import {
   areSteps,
   changesFile,
   growthOfSteps,
+  isUnchangedPrefix,
   isWrite,
   writtenStep,
 } from './transactionSteps.js';
@@ -317,22 +318,28 @@ interface Transact extends Deduplicated {
   readonly steps: readonly Step[];
   /** As in {@link UpdateFile}. */
   readonly epoch?: number | undefined;
+  /** Only from the feature level that has archives. */
+  readonly unchanged?: UnchangedPrefix | undefined;
 }
 
 const transact: Definition<Transact, RequestResult> = {
   type: 'transact',
   needsLevel: LEVEL_OF.revisions,
-  write: ({ type, steps, epoch }) => ({
+  write: ({ type, steps, epoch, unchanged }) => ({
     type,
     steps: steps.map(writtenStep),
     ...(epoch === undefined ? {} : { epoch }),
+    ...(unchanged && { unchanged: { prefix: unchanged.prefix, since: unchanged.since } }),
   }),
-  isValid: ({ steps, epoch }) => areSteps(steps) && (epoch === undefined || Number.isSafeInteger(epoch)),
+  isValid: ({ steps, epoch, unchanged }) =>
+    areSteps(steps) &&
+    (epoch === undefined || Number.isSafeInteger(epoch)) &&
+    (unchanged === undefined || isUnchangedPrefix(unchanged)),
   label: ({ steps }) => `transact ${steps.length}`,
-  apply: (state, { steps, epoch }) => {
+  apply: (state, { steps, epoch, unchanged }) => {
     if (epoch !== undefined && epoch !== state.epoch.current) return 'epochMoved';
     const changesFiles = steps.some((step) => changesFile(state, step));
-    const result = applySteps(state, steps);
+    const result = applySteps(state, steps, unchanged);
     if (changesFiles && result.startsWith('applied')) state.filesChanged();
     return result;
   },

@@ -1,4 +1,5 @@
 import type { ByteString } from '../../protocol/binaryNames.js';
+import type { UnchangedPrefix } from '../../protocol/records.js';
 import { Archive, ARCHIVE_BYTES_MAX, ARCHIVE_FOR_MS, type Names } from './archive.js';
 import type { AuthorText } from './entry/author.js';
 import type { Change, Life } from './change.js';
@@ -81,7 +82,16 @@ export type ReplicatedFigures = Pick<
 export type ReplicatedHistory<Stored extends Revised> = ReplicatedFigures &
   Pick<
     History<Stored>,
-    'at' | 'knows' | 'keep' | 'markChosen' | 'compact' | 'compactForEtcd' | 'trim' | 'hold' | 'date'
+    | 'at'
+    | 'knows'
+    | 'mayHaveChanged'
+    | 'keep'
+    | 'markChosen'
+    | 'compact'
+    | 'compactForEtcd'
+    | 'trim'
+    | 'hold'
+    | 'date'
   >;
 
 /** What the state shows of a history to the rest of the server: figures, but no changes and no way to alter it. */
@@ -529,6 +539,14 @@ export class History<Stored extends Revised> {
       return isArchived ? revisions.of(record) <= revision : revisions.of(record) === revision;
     // A missing key may have been one that expires.
     return isArchived && !this.table.expires && revision >= this.oldestFor({ prefix: name, isExact: true });
+  }
+
+  /** False only if the history shows that no permanent record with the prefix has changed after that revision. */
+  mayHaveChanged({ prefix, since }: UnchangedPrefix): boolean {
+    if (this.kept === undefined || since < this.oldestFor({ prefix })) return true;
+    for (const change of this.keptFrom(since + 1))
+      if (change.name.startsWith(prefix) && this.isArchivable(change)) return true;
+    return false;
   }
 
   /** The record that a change wrote. Undefined for a removal, and for an expiring key that the archive has not kept. */

@@ -1,7 +1,7 @@
 // The steps of a transaction: their validation, their conditions and their actions.
 import type { HashList, RequestResult, ChangeResult } from '../../protocol/command.js';
 import { isLeaseId, REMOVED_KEYS_MAX } from '../../protocol/history.js';
-import type { FileStep, Step } from '../../protocol/records.js';
+import type { FileStep, Step, UnchangedPrefix } from '../../protocol/records.js';
 import type { CommandTarget } from './definition.js';
 import { isTombstone } from './fileMetadata.js';
 import type { Leases } from './leases.js';
@@ -70,6 +70,11 @@ function isStep(step: unknown): step is Step {
   );
 }
 
+export function isUnchangedPrefix(value: unknown): value is UnchangedPrefix {
+  const { prefix, since, ...others } = Object(value) as Readonly<Record<string, unknown>>;
+  return typeof prefix === 'string' && isWholeNumber(since) && Object.keys(others).length === 0;
+}
+
 /** Whether the step has a member that servers below feature level 3 do not know. */
 export function needsHistoryLevel(step: Step): boolean {
   return 'restore' in step || 'lease' in step || 'encoding' in step || 'binary_name' in step;
@@ -79,9 +84,11 @@ export function needsHistoryLevel(step: Step): boolean {
  * Checks all conditions, and then performs all actions under one revision. Nothing is done either if a version to
  * restore is not kept (`refused`), or if a lease does not exist (`missing`) or would get too many keys (`tooLarge`).
  */
-export function applySteps(store: Store, steps: readonly Step[]): RequestResult {
+export function applySteps(store: Store, steps: readonly Step[], unchanged?: UnchangedPrefix): RequestResult {
   const failed = steps.findIndex((step) => !holds(store, step));
   if (failed >= 0) return `conflict:${failed}`;
+  if (unchanged !== undefined && store.keys.history.mayHaveChanged(unchanged))
+    return `conflict:${steps.length}`;
   const obstacle = steps.some(needsHistoryLevel) ? obstacleTo(store, steps) : undefined;
   if (obstacle !== undefined) return obstacle;
   for (const step of steps) perform(store, step);

@@ -51,6 +51,11 @@ const level3Command = fc
       transact({ key: 'c', value: 1, lease: id }, { key: name, value: [], lease: id }),
       transact({ key: name, value: '/w==', encoding: 'base64' }),
       transact({ file: name, restore: revision }),
+      {
+        type: 'transact',
+        steps: [{ key: 'c', value: 2 }],
+        unchanged: { prefix: name.slice(0, back), since: revision },
+      },
       transact({ file: name, hashlist: [String(revision)] }),
       append(name, 'x'.repeat(5_000), 'y'.repeat(5_000)),
       put(name, []),
