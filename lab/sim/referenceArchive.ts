@@ -17,7 +17,7 @@ export class ReferenceArchive<Change extends Sized> {
   }
 
   add(change: Change): void {
-    const { name } = change;
+    const name = pathOf(change.name);
     const neighbor = this.neighborOf(name);
     if (neighbor !== undefined) {
       let shared = name;
@@ -44,14 +44,15 @@ export class ReferenceArchive<Change extends Sized> {
   }
 
   /** The oldest revision after which this name has lost no change. */
-  oldestFor(name: string): number {
+  oldestFor(given: string): number {
+    const name = pathOf(given);
     const neighbor = this.neighborOf(name);
     const { beside, lost } = this.gapsAt(neighbor ?? this.longestPrefixOf(name));
     return Math.max(this.start, neighbor === undefined ? lost : beside);
   }
 
   oldestUnder(prefix: string): number {
-    const inside = [...this.prefixes].filter(([each]) => each.startsWith(prefix));
+    const inside = [...this.prefixes].filter(([each]) => each.startsWith(pathOf(prefix)));
     return Math.max(this.oldestFor(prefix), ...inside.map(([, { lost }]) => lost));
   }
 
@@ -59,7 +60,7 @@ export class ReferenceArchive<Change extends Sized> {
     const children = this.childrenOf(prefix).map((child) => ({ child, bytes: this.bytesUnder(child) }));
     const ownBytes = children.reduce((rest, { bytes }) => rest - bytes, this.bytesUnder(prefix));
     const [largest] = children.sort((a, b) => b.bytes - a.bytes);
-    const own = this.changes.find(({ name }) => name === prefix);
+    const own = this.changes.find(({ name }) => pathOf(name) === prefix);
     return largest === undefined || (own && ownBytes >= largest.bytes)
       ? own
       : this.victimUnder(largest.child);
@@ -67,17 +68,17 @@ export class ReferenceArchive<Change extends Sized> {
 
   private remove(change: Change, lost: number): void {
     this.changes = this.changes.filter((each) => each !== change);
-    for (let prefix = change.name; ; prefix = this.longestPrefixOf(prefix)) {
+    for (let prefix = pathOf(change.name); ; prefix = this.longestPrefixOf(prefix)) {
       const gaps = this.gapsAt(prefix);
       lost = gaps.lost = Math.max(gaps.lost, lost);
-      if (prefix === '' || this.changes.some(({ name }) => name.startsWith(prefix))) return;
+      if (prefix === '' || this.changes.some(({ name }) => pathOf(name).startsWith(prefix))) return;
       this.prefixes.delete(prefix);
     }
   }
 
   private bytesUnder(prefix: string): number {
     const nodes = [...this.prefixes.keys()].filter((each) => each !== '' && each.startsWith(prefix));
-    const changes = this.changes.filter(({ name }) => name.startsWith(prefix));
+    const changes = this.changes.filter(({ name }) => pathOf(name).startsWith(prefix));
     return [...nodes.map((each) => NODE_BYTES + each.length), ...changes.map(({ bytes }) => bytes)].reduce(
       (sum, bytes) => sum + bytes,
       0,
@@ -105,4 +106,12 @@ export class ReferenceArchive<Change extends Sized> {
     const parent = this.longestPrefixOf(name);
     return this.childrenOf(parent).find((child) => child[parent.length] === name[parent.length]);
   }
+}
+
+/** Spells each code unit beyond ASCII as three digits of base 64. */
+function pathOf(name: string): string {
+  const codes = Array.from({ length: name.length }, (_, at) => name.charCodeAt(at));
+  const digitsOf = (code: number): number[] =>
+    [4_096, 64, 1].map((unit) => 128 + (Math.floor(code / unit) % 64));
+  return String.fromCharCode(...codes.flatMap((code) => (code < 128 ? code : digitsOf(code))));
 }

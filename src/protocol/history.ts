@@ -17,8 +17,8 @@ export const RENEWED_LEASES_MAX = 1_000;
 export type Moment = number | string;
 
 /**
- * Lets a read of the past go on into the archive, where the keys that expire are missing. With `noted`, changes without
- * a note may be missing too, and the listing then has the next known version of their names.
+ * Lets a read of the past go on into the archive, which lacks the changes of keys that expire. With `noted`, changes
+ * without a note may be missing too. A listing has the next known version of a name whose changes are missing.
  */
 export type ArchiveUse = 'permanent' | 'noted';
 

@@ -67,7 +67,7 @@ export async function* changesSince(
     const page = await client.getChanges({ ...feed, cursor });
     // The pages of the listing have the revision of `at`, and the last of them has no `more`. A later version in them
     // stands for one that is lost, and is not a change.
-    yield page.revision === query.at && query.archive === 'noted'
+    yield page.revision === query.at && query.archive !== undefined
       ? page.records.map((record) => ({ ...record, revision: Math.min(record.revision, page.revision) }))
       : page.records.filter(({ revision }) => revision <= until);
     if (page.revision > until || (page.revision === until && !page.more)) return;

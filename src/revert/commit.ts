@@ -28,7 +28,8 @@ export function startOfCommit(store: RevertStore, history: HistorySource, scope:
     for await (const page of history.changes(oldest, (await store.client.getHistory()).revision))
       for (const change of page) {
         const { revision, note = '' } = change;
-        if (revision <= oldest) hadKeys = true;
+        // A listing may have a later version of a key, whose changes are missing.
+        if (revision <= oldest) hadKeys ||= !('created' in change) || (change.created ?? 0) <= oldest;
         else if (!isSelected(change)) {
           hasEarlierCommit ||= note !== '' && note !== byNote;
           if (note !== '' && note !== byNote && (note.startsWith(byNote) || byNote.startsWith(note)))

@@ -18,9 +18,11 @@ export class HistorySource {
   private use: Promise<ArchiveUse | undefined> | undefined;
   private renewal: ReturnType<typeof setInterval> | undefined;
 
+  /** @param needsAll whether the changes without a note are needed, although the scope selects revisions */
   constructor(
     private readonly store: RevertStore,
     private readonly scope: Scope,
+    private readonly needsAll = false,
   ) {}
 
   /** Keeps the writes of the revert from evicting their source, until {@link release}. Returns the moment's revision. */
@@ -40,7 +42,9 @@ export class HistorySource {
     const { of, ...names } = this.query;
     const use = await this.archiveUse();
     for (let attempt = 0; ; attempt += 1) {
-      const status = await this.store.client.getHistory(use && { names: { ...names, noted: use === 'noted' } });
+      const status = await this.store.client.getHistory(
+        use && { names: { ...names, noted: use === 'noted' } },
+      );
       const reach = status[of].archive ?? status[of];
       try {
         return await work(Math.min(status.revision, reach.oldest + (HOLD_MARGINS[attempt] ?? 0)), reach);
@@ -79,7 +83,23 @@ export class HistorySource {
 
   /** The scope at a revision, and then its changes up to another. */
   async *changes(at: number, until: number): AsyncIterable<readonly Version[]> {
-    yield* changesSince(this.store.client, await this.queryAt(at), until);
+    const query = await this.queryAt(at);
+    const { byNote = '', onlyRevisions } = this.scope;
+    const noted = new Set<number>();
+    for await (const page of changesSince(this.store.client, query, until)) {
+      for (const { revision, note = '' } of page)
+        if (note !== '' && onlyRevisions?.has(revision)) noted.add(revision);
+      yield page;
+    }
+    if (query.archive !== 'noted' || byNote !== '' || noted.size === onlyRevisions?.size) return;
+    // A selected revision has no note, so this call fails unless nothing at all is missing.
+    await this.store.client.getChanges({
+      ...query,
+      archive: 'permanent',
+      binaryNames: true,
+      cursor: undefined,
+      limit: 1,
+    });
   }
 
   pastOf(listing: Listing): Past {
@@ -107,10 +127,13 @@ export class HistorySource {
 
   /** Undefined without an archive, because the servers may then be too old to know the option. */
   private archiveUse(): Promise<ArchiveUse | undefined> {
-    const { of, byNote = '' } = this.scope;
+    const { of, byNote = '', onlyRevisions } = this.scope;
+    // The undo of an import or a revert selects revisions that have a note.
+    const needsOnlyNoted =
+      of === 'keys' && (byNote !== '' || (onlyRevisions !== undefined && !this.needsAll));
     return (this.use ??= this.store.client
       .getHistory()
-      .then((status) => status[of].archive && (of === 'keys' && byNote !== '' ? 'noted' : 'permanent')));
+      .then((status) => status[of].archive && (needsOnlyNoted ? 'noted' : 'permanent')));
   }
 
   private async queryAt(at: Moment | undefined): Promise<ListingQuery> {

@@ -39,7 +39,7 @@ export interface RevertRequest extends Scope {
  */
 export class Reverter {
   readonly report: Report;
-  private readonly history: HistorySource;
+  private history: HistorySource;
 
   constructor(
     private readonly store: RevertStore,
@@ -158,9 +158,10 @@ export class Reverter {
   }
 
   private async compareForAuthor(moment: Moment): Promise<Comparison> {
-    const { store, request, history } = this;
+    const { store, request } = this;
     const isCommit = request.isAtomic === true;
     const compare = async (start: Moment, to?: number): Promise<Comparison> => {
+      const { history } = this;
       const from = await (request.isDryRun ? history.revisionOf(start) : history.hold(start));
       const scope = { ...request, present: await this.listPresent() };
       const pages = history.changes(from, scope.present.revision);
@@ -169,9 +170,18 @@ export class Reverter {
     };
     return compare(moment).catch((error: unknown) => {
       if (store.kindOf(error) !== 'compacted') throw error;
-      history.release();
-      if (request.allowsPartial === true && typeof moment === 'number')
-        return history.fromOldest((revision) => compare(revision, moment));
+      this.history.release();
+      if (isCommit) throw new RevertError(`${messageOf(error)}. Nothing was changed`);
+      if (request.allowsPartial === true && typeof moment === 'number') {
+        this.history = new HistorySource(store, request, true);
+        return this.history.fromOldest(async (revision) => {
+          const comparison = await compare(revision, moment);
+          this.report.listener.warning(
+            `only the changes after revision ${revision} are undone; a longer prefix may reach further`,
+          );
+          return comparison;
+        });
+      }
       throw new RevertError(
         `${messageOf(error)}. Nothing was changed. To undo the changes that the history still has, revert to a revision with --partial`,
       );

@@ -24,6 +24,11 @@ export class RevisionSet {
       : this.ranges.reduce((min, { first }) => Math.min(min, first), Infinity) - 1;
   }
 
+  /** An upper bound, if ranges overlap. */
+  get size(): number {
+    return this.ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  }
+
   has(revision: number): boolean {
     return this.ranges.some(({ first, last }) => first <= revision && revision <= last);
   }

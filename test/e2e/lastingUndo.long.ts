@@ -40,7 +40,7 @@ describe('the undo after a month of other traffic, with the default budgets', fu
       );
 
       await writeKeys(client, 1_000_000, (at) => `beats/${at % 1_000}`, 60_000);
-      await repeat(50_000, async (at) => (await client.lock(`locks/${at}`)).release());
+      await repeat(50_000, async (at) => (await client.lock(`locks/${at}`, { ttlMs: 60_000 })).release());
       await repeat(100_000, (at) => client.transact([{ key: 'counter', value: at }]));
       await writeKeys(client, 100_000, (at) => `jobs/${at}`);
       await compactWithEtcdctl(cluster);

@@ -88,6 +88,52 @@ describe('the undo beside the writes of other programs', () => {
     expect(await presentSettings(client)).to.deep.equal({ ...settingsOf(1), 'app/counter': 599 });
   });
 
+  it('accepts the undo that an import has printed, and that of a first commit, beside such a counter', async () => {
+    await importCommit(cluster, 1);
+    const [, printed] = /to undo, run: surfstore (.*)/.exec(await importCommit(cluster, 2));
+    await count('app/counter');
+    await succeed(cluster, ...printed.split(' '));
+    await succeed(cluster, ...undoOf(1));
+    expect(await presentSettings(client)).to.deep.equal({ 'app/counter': 599 });
+  });
+
+  it('refuses the undo of revisions without a note if changes are missing', async () => {
+    await count('app/counter');
+    const revert = [
+      'revert',
+      'app/',
+      '--prefix',
+      '--keys',
+      '--atomic',
+      '--to',
+      '9',
+      '--only-revisions',
+      '10',
+    ];
+    const { status, stderr } = await attempt(cluster, ...revert, '--allow-empty');
+    expect(status).to.equal(1);
+    expect(stderr).to.include('compacted').and.not.include('--partial');
+  });
+
+  it('does not delete a key that had a time to live at the target, and is permanent now', async () => {
+    const hold = () => client.transact([{ key: 'app/lock', value: 1, ttl_ms: 60_000 }]);
+    const { revision } = await hold();
+    await hold();
+    await client.transact([{ key: 'app/lock', value: 2 }]);
+    await heartbeats();
+    await succeed(
+      cluster,
+      'revert',
+      'app/',
+      '--prefix',
+      '--keys',
+      '--delete-newer',
+      '--to',
+      String(revision),
+    );
+    expect(await presentSettings(client)).to.deep.equal({ 'app/lock': 2 });
+  });
+
   it('refuses the undo of a commit that has lost changes', async () => {
     await importCommit(cluster, 1);
     await count('app/counter', 'c2');

@@ -23,9 +23,9 @@ export async function succeed(cluster: Cluster, ...args: readonly string[]): Pro
 export const settingsOf = (commit: number) =>
   commit === 0 ? {} : { 'app/host': `db${commit}`, 'app/user': 'wiki', [`app/flag${commit}`]: 'on' };
 
-export async function importCommit(cluster: Cluster, commit: number): Promise<void> {
+export async function importCommit(cluster: Cluster, commit: number): Promise<string> {
   const file = temporaryFile('settings', JSON.stringify(settingsOf(commit)));
-  await succeed(
+  return succeed(
     cluster,
     'kv',
     'import',

@@ -20,6 +20,7 @@ const LOCK = 'locks/app';
 const KEY = 'services/a';
 /** The program and its check obey the files `exit-$A`, `sick-$A` and `up-$A`, where $A is the only setting. */
 const PROGRAM = 'echo $A; [ -e exit-$A ] && exit 9; touch up-$A; exec sleep 600';
+const DRAINING = 'trap "echo draining" TERM; echo $A; touch up-$A; until [ -e done-$A ]; do sleep 0.05; done';
 const CHECK = '[ -e up-$A ] && [ ! -e sick-$A ]';
 const RESTART = ['--restart', '--settle', '0s', '--trial', '0s'];
 const IN_TURN = [...RESTART, '--one-at-a-time', LOCK];
@@ -111,9 +112,7 @@ describe('run with a check', () => {
   });
 
   it('removes the key before it stops the program, and holds the lock until the check passes', async () => {
-    const draining =
-      'trap "echo draining" TERM; echo $A; touch up-$A; until [ -e done-$A ]; do sleep 0.05; done';
-    const program = await startServing(IN_TURN, draining);
+    const program = await startServing(IN_TURN, DRAINING);
     await set('2');
     await printed(program, '1', 'draining');
     expect([await exists(KEY), await exists(LOCK)]).to.deep.equal([false, true]);
@@ -122,6 +121,38 @@ describe('run with a check', () => {
     await appears(KEY);
     touch('done-2');
     expect(await program.closed).to.equal(0);
+  });
+
+  for (const signal of ['SIGTERM', 'SIGHUP'] as const)
+    it(`ends on ${signal} while a restart waits for the program`, async () => {
+      const program = await startServing(RESTART, DRAINING);
+      await set('2');
+      await printed(program, '1', 'draining');
+      program.signal(signal);
+      if (signal === 'SIGTERM')
+        await printed(program, '1', 'draining', 'draining').then(() => touch('done-1'));
+      expect(await program.closed).to.equal(signal === 'SIGHUP' ? signal : 0);
+      expect(linesOf(program)).not.to.include('2');
+    });
+
+  it('removes the key while the program drains after SIGTERM', async () => {
+    const program = await startServing([], DRAINING);
+    program.signal('SIGTERM');
+    await disappears(KEY);
+    touch('done-1');
+    expect(await program.closed).to.equal(0);
+  });
+
+  it('returns to first variables that are not proven yet, and finds the undo in the archive', async () => {
+    touch('sick-1');
+    const program = start(RESTART, 'echo $A; until [ -e exit-$A ]; do sleep 0.05; done; exit 9');
+    await printed(program, '1');
+    await set('2');
+    await printed(program, '1', '2');
+    for (const letter of 'abc') await set(letter.repeat(600_000), 'busy');
+    touch('exit-2');
+    await printed(program, '1', '2', '1');
+    await warned(program, 'to restore the keys that worked');
   });
 
   it('kills a check that hangs with its children, also if run is killed', async () => {

@@ -49,11 +49,18 @@ async function undoOf(
 ): Promise<string | undefined> {
   // A revert leaves the keys that expire alone.
   if (differences.some(({ before, after }) => expires(before) || expires(after))) return undefined;
-  // The keys may have been read long before they changed, and the history may have moved on since.
-  const to = Math.max(workingRevision, (await client.getHistory()).keys.oldest);
+  const { oldest, archive } = (await client.getHistory()).keys;
   const lines: string[] = [];
   for (const prefix of new Set(differences.map((each) => each.prefix))) {
-    const { records } = await listRecords(client, { of: 'keys', prefix, at: to });
+    const reach = archive && (await client.getHistory({ names: { prefix } })).keys.archive?.oldest;
+    // The keys may have been read long before they changed, and the history may have moved on since.
+    const to = Math.max(workingRevision, reach ?? oldest);
+    const { records } = await listRecords(client, {
+      of: 'keys',
+      prefix,
+      at: to,
+      archive: archive && 'permanent',
+    });
     const isKept = ({ name, before }: Difference): boolean =>
       contentOf(records.get(name) as KeyRecord | undefined) === contentOf(before);
     if (!differences.filter((each) => each.prefix === prefix).every(isKept)) return undefined;

@@ -37,6 +37,7 @@ export class Supervisor {
   private isFailing = false;
   private isRestarting = false;
   private isStopping = false;
+  private hasHungUp = false;
 
   /** @param settings those of the running command, or of the next one during a restart @throws CommandError */
   constructor(
@@ -46,7 +47,10 @@ export class Supervisor {
     private readonly rules: SupervisorRules,
     private settings: Settings,
   ) {
-    this.command = new ChildCommand(words, () => (this.isStopping = true));
+    this.command = new ChildCommand(words, () => {
+      this.isStopping = true;
+      if (rules.check !== undefined) void this.deregister();
+    });
   }
 
   /** Writes the registered keys or, if they must wait for the check, finds out whether it could. @throws ClientError, CommandError */
@@ -59,10 +63,15 @@ export class Supervisor {
   async run(): Promise<Ending> {
     const { command } = this;
     // Many programs reload on SIGHUP, and go on.
-    onEachStopSignal((name) => (name === 'SIGHUP' ? command.forward(name) : command.stop(name)));
+    onEachStopSignal((name) => {
+      if (name !== 'SIGHUP') return command.stop(name);
+      this.hasHungUp = true;
+      command.forward(name);
+    });
     for (;;) {
       const { settings } = this;
       const ending = await this.runOnce();
+      if (ending === 'SIGHUP' && this.hasHungUp) return ending;
       if (this.mustStartAgain() && this.settings === settings) await sleep(REPEAT_MS);
       if (!this.mustStartAgain()) return ending;
     }
@@ -82,6 +91,8 @@ export class Supervisor {
       warn('the variables have changed, but the command is not restarted after a signal to stop');
     else {
       warn(`restarting the command after a change of ${listedBriefly(names)}`);
+      // First variables that have not failed are better than none to return to.
+      if (!this.isOnTrial && !this.isFailing) this.working ??= this.settings;
       this.isOnTrial = this.rules.check !== undefined;
       void this.restartWith(settings);
     }
@@ -141,6 +152,7 @@ export class Supervisor {
         this.isFailing = false;
         // Until the first variables are proven, there are no better ones.
         if (!this.isOnTrial) this.working ??= this.settings;
+        if (this.isStopping) return;
         for (const registration of this.renewRegistrations()) void registration.maintain();
         return;
       case 'proven':

@@ -82,7 +82,7 @@ export async function printActivity(
     );
   else if (truncated)
     warn(
-      `changes before revision ${oldest} have been discarded; for those, see revert --partial and --from-backup`,
+      `some changes before revision ${oldest} have been discarded; to revert to before that, give a longer prefix, or see revert --partial and --from-backup`,
     );
 }
 

@@ -48,7 +48,7 @@ export function historyCommand(program: Command): void {
   )
     .argument('[prefix]', 'show how far back the names with this prefix can be undone (default: all names)')
     .action((config: string, prefix: string | undefined, flags: Flags) =>
-      printStatus(config, flags, (client) => client.getHistory({ names: { prefix } }), prefix),
+      printStatus(config, flags, (client) => statusOf(client, prefix), prefix),
     );
   addOutputFlags(
     clientCommand(
@@ -95,6 +95,13 @@ export function historyCommand(program: Command): void {
         }),
       );
     });
+}
+
+/** Servers without archives may not know the option, and keep the same for all names. */
+async function statusOf(client: MetadataClient, prefix: string | undefined): Promise<HistoryStatus> {
+  const status = await client.getHistory();
+  const hasArchive = (status.files.archive ?? status.keys.archive) !== undefined;
+  return prefix !== undefined && hasArchive ? client.getHistory({ names: { prefix } }) : status;
 }
 
 async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistoryStatus> {

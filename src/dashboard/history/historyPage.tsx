@@ -126,7 +126,7 @@ function HistoryEnd({
       </p>
     );
   return truncated === true ? (
-    <p class="muted">{`Changes of ${of} before revision ${oldest} have been discarded.`}</p>
+    <p class="muted">{`Some changes of ${of} before revision ${oldest} have been discarded.`}</p>
   ) : null;
 }
 

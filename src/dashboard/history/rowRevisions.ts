@@ -27,8 +27,12 @@ export function findRevisions(
   row: Line,
   bursts: readonly Burst[],
 ): Promise<RevisionSet> {
-  const history = new HistorySource(store, scope);
+  const history = new HistorySource(store, { ...scope, byNote: row.note });
   return history.fromOldest(async (oldest) => {
+    if (oldest >= row.revision)
+      throw new Error(
+        'the history has lost later changes under this prefix. Filter the changes by a longer prefix, or clear "Only this change"',
+      );
     const from = Math.max(oldest, row.before);
     const versions = await classifyChanges(scope.of, history.changes(from, row.revision));
     const changes = versions.filter(({ revision }) => revision > from);

@@ -61,13 +61,14 @@ export class ArchiveTree<Item extends Link<Item>> {
   }
 
   newestOf(name: string): Item | undefined {
-    const node = this.nearest(name);
-    return node.prefix.length === name.length ? node.newest : undefined;
+    const path = pathOf(name);
+    const node = this.nearest(path);
+    return node.prefix.length === path.length ? node.newest : undefined;
   }
 
   /** The changes of a name must arrive in order. */
   add(item: Item): void {
-    const node = this.place(item.name);
+    const node = this.place(pathOf(item.name));
     item.earlier = node.newest;
     if (node.newest === undefined) node.oldest = item;
     else node.newest.later = item;
@@ -92,7 +93,7 @@ export class ArchiveTree<Item extends Link<Item>> {
 
   /** Removes the oldest change of a name. */
   remove(item: Item, gap = NO_GAP): void {
-    let node = this.nearest(item.name);
+    let node = this.nearest(pathOf(item.name));
     node.oldest = item.later;
     if (item.later === undefined) node.newest = undefined;
     else item.later.earlier = undefined;
@@ -112,10 +113,11 @@ export class ArchiveTree<Item extends Link<Item>> {
   /** The gap of one name, or of all names with a prefix. */
   gapOf(name: string, isExact: boolean): Gap {
     if (name === '' && !isExact) return this.total;
-    const node = this.nearest(name);
-    const top = node.prefix.length === name.length ? node : node.childFor(name);
+    const path = pathOf(name);
+    const node = this.nearest(path);
+    const top = node.prefix.length === path.length ? node : node.childFor(path);
     if (top === undefined || (top === node && isExact)) return node.lost;
-    if (isExact || !top.prefix.startsWith(name)) return top.inherited;
+    if (isExact || !top.prefix.startsWith(path)) return top.inherited;
     return nodesFrom(top).reduce((gap, { lost }) => merged(gap, lost), NO_GAP);
   }
 
@@ -158,6 +160,14 @@ export class ArchiveTree<Item extends Link<Item>> {
     }
     return node.prefix.length === name.length ? node : attach(node, name, node.lost);
   }
+}
+
+/** A name as the tree spells it. Each character beyond ASCII becomes three, so that a node has at most 144 children. */
+function pathOf(name: string): string {
+  return name.replace(/[^\0-\x7f]/g, (char) => {
+    const code = char.charCodeAt(0);
+    return String.fromCharCode(0x80 + (code >> 12), 0x80 + ((code >> 6) & 63), 0x80 + (code & 63));
+  });
 }
 
 function attach<Item>(parent: Node<Item>, prefix: string, inherited: Gap): Node<Item> {

@@ -226,7 +226,7 @@ class PageBuilder {
   /** Like {@link addNames}, at a past revision. Returns the last name that was visited if the page is full. */
   addPastNames(revision: number, after: string | undefined): string | undefined {
     const { state } = this;
-    const { of, prefix, archive, isExact = false, withBinary = false } = this.query;
+    const { of, prefix, isExact = false, withBinary = false } = this.query;
     const names = isExact
       ? [prefix]
       : mergedNames(
@@ -237,7 +237,7 @@ class PageBuilder {
     let skipped = 0;
     for (const name of names) {
       if (this.isFull || skipped === SKIPPED_MAX) return last;
-      const version = nearestVersion(state, of, name, revision, archive !== undefined);
+      const version = nearestVersion(state, of, name, revision);
       if (version.exists) this.add(version.record(), version.bytes);
       else skipped += 1;
       last = name;

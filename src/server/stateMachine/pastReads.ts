@@ -171,22 +171,9 @@ export function versionAt(state: ServiceState, of: NameSpace, name: string, revi
   return nearestVersion(state, of, name, revision);
 }
 
-/**
- * The version at a revision or, where changes are missing, the next version that is known.
- * @param omitsExpiring whether a later version that expires counts as none
- */
-export function nearestVersion(
-  state: ServiceState,
-  of: NameSpace,
-  name: string,
-  revision: number,
-  omitsExpiring = false,
-): Version {
-  const history = historyOf(state[of]);
-  const stored = history.at(name, revision);
-  const isOmitted =
-    omitsExpiring && (stored?.revision ?? 0) > revision && history.lifeOf(stored) === 'expiring';
-  return versionOf(state, of, name, isOmitted ? undefined : stored);
+/** The version at a revision or, where changes are missing, the next version that is known. */
+export function nearestVersion(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
+  return versionOf(state, of, name, historyOf(state[of]).at(name, revision));
 }
 
 /** The file that the transaction of this revision has deleted while it wrote the same content to `name`. */

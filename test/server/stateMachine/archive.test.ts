@@ -66,9 +66,15 @@ describe('the archive of a history', () => {
     const churn = times(2_000, (at) => (at % 2 === 0 ? put(`job/${at}`, at) : remove(`job/${at - 1}`)));
     const state = archiving(BUDGET, ...settings, ...churn);
     for (const each of [state, copyOf(state)])
-      for (const prefix of ['', 'j', 'job/'])
-        expect(() => valuesAt(each, prefix, 7)).to.throw(/^compacted/);
+      for (const prefix of ['', 'j', 'job/']) expect(() => valuesAt(each, prefix, 7)).to.throw(/^compacted/);
     expect(historyOf(state.keys).archive?.tree.storedNodes().length).to.be.below(BUDGET / 160);
+  });
+
+  it('branches into few children whatever the alphabet, because eviction compares them all', () => {
+    const state = archiving(2 ** 20, ...times(6_000, (at) => put(String.fromCharCode(0x4e00 + at), at)));
+    const forks = historyOf(state.keys).archive.tree.storedNodes();
+    expect(forks.length).to.be.above(historyOf(state.keys).archive.size / 64);
+    expect(valuesAt(copyOf(state), '\u656f', state.revisions.current)).to.deep.equal({ '\u656f': 5_999 });
   });
 
   it('is not read by a listing that would lack the expiring keys, nor by a watcher', () => {
