@@ -40,7 +40,16 @@ describe('the undo after a month of other traffic, with the default budgets', fu
       );
 
       await writeKeys(client, 1_000_000, (at) => `beats/${at % 1_000}`, 60_000);
-      await repeat(50_000, async (at) => (await client.lock(`locks/${at}`, { ttlMs: 60_000 })).release());
+      await repeat(1_000, async (at) => (await client.lock(`locks/${at}`, { ttlMs: 60_000 })).release());
+      // Further locks, as the history sees them: a key in the queue and one for the holder, which end with their lease.
+      await repeat(980, async (batch) => {
+        const { id: lease } = await client.grantLease(60_000);
+        const names = Array.from({ length: 50 }, (_, at) => `locks/${1_000 + 50 * batch + at}`);
+        await client.transact(
+          names.flatMap((name) => [name, `${name}/${lease}`].map((key) => ({ key, value: 1, lease }))),
+        );
+        await client.revokeLease(lease);
+      });
       await repeat(100_000, (at) => client.transact([{ key: 'counter', value: at }]));
       await writeKeys(client, 100_000, (at) => `jobs/${at}`);
       await compactWithEtcdctl(cluster);

@@ -27,13 +27,7 @@ describe('the undo beside the writes of other programs', () => {
 
   const heartbeats = () => writeKeys(client, 1_000, (at) => `beats/${at % 100}`, 60_000);
   const count = (key: string, note?: string) => {
-    const writer = cluster.connect(
-      class extends MetadataClient {
-        constructor(options) {
-          super({ ...options, note });
-        }
-      },
-    );
+    const writer = cluster.connect(MetadataClient, note === undefined ? {} : { note });
     return repeat(600, (at) => writer.transact([{ key, value: at }]));
   };
 
@@ -90,7 +84,7 @@ describe('the undo beside the writes of other programs', () => {
 
   it('accepts the undo that an import has printed, and that of a first commit, beside such a counter', async () => {
     await importCommit(cluster, 1);
-    const [, printed] = /to undo, run: surfstore (.*)/.exec(await importCommit(cluster, 2));
+    const [, printed = ''] = /to undo, run: surfstore (.*)/.exec(await importCommit(cluster, 2)) ?? [];
     await count('app/counter');
     await succeed(cluster, ...printed.split(' '));
     await succeed(cluster, ...undoOf(1));

@@ -70,7 +70,11 @@ export function writeKeys(
 ) {
   return repeat(count / 100, (batch) =>
     client.transact(
-      Array.from({ length: 100 }, (_, at) => ({ key: keyOf(100 * batch + at), value: batch, ttl_ms: ttlMs })),
+      Array.from({ length: 100 }, (_, at) => ({
+        key: keyOf(100 * batch + at),
+        value: batch,
+        ...(ttlMs && { ttl_ms: ttlMs }),
+      })),
     ),
   );
 }

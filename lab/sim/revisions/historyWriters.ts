@@ -23,7 +23,7 @@ export async function manageHistory(client: RevisionClient, bytes: number): Prom
     else if (random.chance(0.4)) await client.propose({ type: 'dateHistory', atMs });
     else if (random.chance(0.3))
       await client.propose({ type: 'holdHistory', ...target, untilMs: atMs + 2_000 });
-    else if (random.chance(0.3))
+    else if (random.chance(0.25))
       await client.propose({ type: 'trimHistory', ...target, archiveBytes: bytes >> 1 });
     else if ((await client.propose({ type: 'compact', ...target })) === 'applied') world.count('compactions');
   }

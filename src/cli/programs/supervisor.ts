@@ -64,9 +64,9 @@ export class Supervisor {
     const { command } = this;
     // Many programs reload on SIGHUP, and go on.
     onEachStopSignal((name) => {
-      if (name !== 'SIGHUP') return command.stop(name);
-      this.hasHungUp = true;
-      command.forward(name);
+      this.hasHungUp ||= name === 'SIGHUP';
+      if (name === 'SIGHUP') command.forward(name);
+      else command.stop(name);
     });
     for (;;) {
       const { settings } = this;

@@ -666,23 +666,25 @@ export class History<Stored extends Revised> {
   private moveToArchive(bytesMax: number): void {
     const { kept } = this;
     const end = kept === undefined ? this.head : Math.min(this.head, this.moved + MOVES_PER_ENTRY);
-    while (this.moved < end) {
-      const change = this.takeCompacted();
-      if (this.isArchivable(change)) change.copy = kept?.add(change, change.by?.text);
-    }
+    this.leaveBefore(end, kept);
     kept?.evictTo(bytesMax);
   }
 
   private discardArchived(revision: number): void {
-    for (const end = this.positionOf(revision, this.moved); this.moved < end;) this.takeCompacted();
+    this.leaveBefore(this.positionOf(revision, this.moved));
     this.kept?.discardBefore(revision);
   }
 
-  private takeCompacted(): Change<Stored> {
-    const change = this.queue[this.moved++] as Change<Stored>;
-    change.hasLeft = true;
-    this.movingBytes -= change.bytes;
-    return change;
+  /** Lets the compacted changes before a position leave the queue. @param archive receives those that it keeps */
+  private leaveBefore(end: number, archive?: Archive<Stored>): void {
+    for (; this.moved < end; this.moved += 1) {
+      const change = this.queue[this.moved];
+      if (change === undefined) continue;
+      change.hasLeft = true;
+      this.movingBytes -= change.bytes;
+      if (archive !== undefined && this.isArchivable(change))
+        change.copy = archive.add(change, change.by?.text);
+    }
   }
 
   /** The revision before which the archive has kept its changes for long enough; undefined if it has no such change. */
