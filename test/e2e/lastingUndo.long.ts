@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { lastReleaseMain } from '../../lab/robustness/faults/upgrade.js';
 import { MetadataClient } from '../../src/client/index.js';
@@ -57,8 +57,12 @@ describe('the undo after a month of other traffic, with the default budgets', fu
 
       for (let commit = COMMITS; commit > 0; commit -= 1) {
         // The traffic has caused many snapshots.
-        if (commit === COMMITS / 2)
-          await cluster.kill(...cluster.ids).then(() => cluster.restart(...cluster.ids));
+        if (commit === COMMITS / 2) {
+          await cluster.kill(...cluster.ids);
+          await cluster.restart(...cluster.ids);
+          // Answers once the log has been replayed.
+          await client.getHistory({ deadlineMs: LONG_TIMEOUT_MS });
+        }
         await succeed(cluster, ...undoOf(commit));
         expect(await presentSettings(client)).to.deep.equal(settingsOf(commit - 1));
       }
