@@ -29,6 +29,8 @@ class Node<Item> {
   newest: Item | undefined = undefined;
   /** Covers the prefix as a name, and the longer names that have no child. */
   lost: Gap;
+  /** The character after the parent's prefix. Reading it from the prefix would miss the processor's cache. */
+  letter: number;
 
   /** @param inherited covers the names that lead from the parent towards this node, but lack its whole prefix */
   constructor(
@@ -37,13 +39,14 @@ class Node<Item> {
     public inherited: Gap,
   ) {
     this.lost = inherited;
+    this.letter = prefix.charCodeAt(parent?.prefix.length ?? 0) | 0;
   }
 
   /** The child whose prefix continues as the name does. */
   childFor(name: string): Node<Item> | undefined {
-    const at = this.prefix.length;
-    const letter = name.charCodeAt(at);
-    return this.children?.find(({ prefix }) => prefix.charCodeAt(at) === letter);
+    const letter = name.charCodeAt(this.prefix.length);
+    for (const child of this.children ?? []) if (child.letter === letter) return child;
+    return undefined;
   }
 }
 
@@ -157,6 +160,7 @@ export class ArchiveTree<Item extends Link<Item>> {
       node.children = [child];
       node.bytes += child.bytes;
       child.parent = node;
+      child.letter = child.prefix.charCodeAt(prefix.length);
     }
     return node.prefix.length === name.length ? node : attach(node, name, node.lost);
   }
@@ -164,6 +168,7 @@ export class ArchiveTree<Item extends Link<Item>> {
 
 /** A name as the tree spells it. Each character beyond ASCII becomes three, so that a node has at most 144 children. */
 function pathOf(name: string): string {
+  if (!/[^\0-\x7f]/.test(name)) return name;
   return name.replace(/[^\0-\x7f]/g, (char) => {
     const code = char.charCodeAt(0);
     return String.fromCharCode(0x80 + (code >> 12), 0x80 + ((code >> 6) & 63), 0x80 + (code & 63));
@@ -184,7 +189,7 @@ function grow<Item>(node: Node<Item>, bytes: number): void {
 
 /** The order of children differs between servers, so it must not break a tie. */
 function isLarger<Item>(one: Node<Item>, other: Node<Item>): boolean {
-  return one.bytes === other.bytes ? one.prefix < other.prefix : one.bytes > other.bytes;
+  return one.bytes === other.bytes ? one.letter < other.letter : one.bytes > other.bytes;
 }
 
 /** The length of the common beginning of a node's prefix and of a name that has the parent's prefix. */
@@ -198,7 +203,7 @@ function sharedLength<Item>({ prefix, parent }: Node<Item>, name: string): numbe
 function nodesFrom<Item>(top: Node<Item>): Node<Item>[] {
   const nodes = [top];
   for (const { children } of nodes)
-    for (const child of children?.sort((a, b) => (a.prefix < b.prefix ? -1 : 1)) ?? []) nodes.push(child);
+    for (const child of children?.sort((a, b) => a.letter - b.letter) ?? []) nodes.push(child);
   return nodes;
 }
 
