@@ -167,12 +167,12 @@ describe('a retention time', function () {
     const metrics = async () => (await fetch(url('/metrics'))).text();
     expect(await metrics()).to.include('surfstore_history_retention_at_risk 0');
     await until(
-      'half of the budget is used',
-      async () => (await write('x')) > 0 && (await client.getHistory()).keys.bytes > 5_000,
+      'half of the archive is used',
+      async () => (await write('x')) > 0 && ((await client.getHistory()).keys.archive?.bytes ?? 0) > 5_000,
       LONG_TIMEOUT_MS,
     );
     expect(await metrics()).to.include('surfstore_history_retention_at_risk 1');
     expect((await run('surfstore health --wait 1m')).stdout).to.match(/history keep \S+ --keys SIZE/);
-    expect((await client.getHistory()).keys.oldest).to.equal(keys.oldest);
+    expect((await client.getHistory()).keys.archive?.oldest).to.equal(keys.archive?.oldest);
   });
 });
