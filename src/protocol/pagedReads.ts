@@ -1,6 +1,6 @@
 // Reads that take several pages.
 import type { Attribution } from './authors.js';
-import type { ArchiveUse, Moment, VersionsAndRenames } from './history.js';
+import type { ArchivedNames, ArchiveUse, HistoryStatus, Moment, VersionsAndRenames } from './history.js';
 import type { ChangePage, NamedRecord, NameSpace, RecordOf } from './records.js';
 
 export interface ListingQuery<Of extends NameSpace = NameSpace> {
@@ -92,4 +92,13 @@ export async function* versionsOf(
     if (!more) return;
     before = versions.at(-1)?.revision;
   }
+}
+
+/** The status of the history for some names. Servers without archives may not know that option, and keep the same for all. */
+export async function historyFor(
+  client: { getHistory(options?: ArchivedNames): Promise<HistoryStatus> },
+  names: NonNullable<ArchivedNames['names']>,
+): Promise<HistoryStatus> {
+  const status = await client.getHistory();
+  return (status.files.archive ?? status.keys.archive) === undefined ? status : client.getHistory({ names });
 }

@@ -11,7 +11,7 @@ import { transactionKeysOption } from '../undo/transactionKeys.js';
 import { WriteLedger } from '../undo/writeLedger.js';
 import { limitDeletions } from './deletions.js';
 import { historyBytesOf, planImport, requireSizes } from './importPlan.js';
-import { ImportRun, readHistory } from './importRun.js';
+import { ImportRun } from './importRun.js';
 import { KEY_FILE_MIB_MAX, KeyFile } from './keyFile.js';
 import { type KeyFileFlags, withKeyFileFlags } from './keyFileFlags.js';
 import { selectPermanent } from './listings.js';
@@ -78,7 +78,7 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
       transactionKeys,
     });
     await run.requireFit(config);
-    const history = await readHistory(store);
+    const history = await store.client.getHistory().catch(() => undefined);
     if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
     if (dryRun) await run.show(flags.patch === true);
     else await ledger.run(() => run.write(ledger, history));

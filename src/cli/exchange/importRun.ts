@@ -1,7 +1,7 @@
 // Shows or writes the plan of an import, and prints the outcome.
 import { stepOnKey } from '../../protocol/binaryNames.js';
-import type { ArchivedNames, HistoryStatus } from '../../protocol/history.js';
-import type { Listing } from '../../protocol/pagedReads.js';
+import type { HistoryStatus } from '../../protocol/history.js';
+import { historyFor, type Listing } from '../../protocol/pagedReads.js';
 import { liveRecord, type Step, type UnchangedPrefix } from '../../protocol/records.js';
 import type { Comparison, Plan } from '../../revert/plan.js';
 import { CONCURRENT_WRITE, Report } from '../../revert/report.js';
@@ -187,14 +187,12 @@ export class ImportRun {
     to: number,
     before: HistoryStatus | undefined,
   ): Promise<string> {
+    const name = findCommonPrefix([...this.written, ...ledger.unknown]);
     // A cluster that no longer answers may still have its history.
-    const now = await readHistory(this.store);
+    const now = await historyFor(this.store.client, { prefix: name }).catch(() => undefined);
     const history = (now ?? before)?.keys;
     if (history?.bytes_max === 0) return '';
-    const name = findCommonPrefix([...this.written, ...ledger.unknown]);
-    const reach =
-      history?.archive && (await readHistory(this.store, { names: { prefix: name } }))?.keys.archive;
-    if (((reach ?? history)?.oldest ?? 0) > to)
+    if (((now?.keys.archive ?? history)?.oldest ?? 0) > to)
       return '; the history of keys is too small to undo this import';
     if (history !== undefined && history.bytes > history.bytes_max)
       warn('warning: the history of keys is over its budget, so the undo may work only until the next write');
@@ -218,11 +216,3 @@ export class ImportRun {
 }
 
 const TO_UNDO = '; to undo, run: ';
-
-/** Undefined if the cluster does not answer. */
-export function readHistory(
-  { client }: RevertStore,
-  options?: ArchivedNames,
-): Promise<HistoryStatus | undefined> {
-  return client.getHistory(options).catch(() => undefined);
-}

@@ -1,6 +1,6 @@
 // Tells the operator which change has failed, and how to undo it.
 import type { KeyRecord, MetadataClient } from '../../client/index.js';
-import { listRecords } from '../../protocol/pagedReads.js';
+import { historyFor, listRecords } from '../../protocol/pagedReads.js';
 import { contentOf, expires } from '../../revert/plan.js';
 import { warn } from '../shared/command.js';
 import { revertLine } from '../undo/revertLine.js';
@@ -49,12 +49,11 @@ async function undoOf(
 ): Promise<string | undefined> {
   // A revert leaves the keys that expire alone.
   if (differences.some(({ before, after }) => expires(before) || expires(after))) return undefined;
-  const { oldest, archive } = (await client.getHistory()).keys;
   const lines: string[] = [];
   for (const prefix of new Set(differences.map((each) => each.prefix))) {
-    const reach = archive && (await client.getHistory({ names: { prefix } })).keys.archive?.oldest;
+    const { oldest, archive } = (await historyFor(client, { prefix })).keys;
     // The keys may have been read long before they changed, and the history may have moved on since.
-    const to = Math.max(workingRevision, reach ?? oldest);
+    const to = Math.max(workingRevision, archive?.oldest ?? oldest);
     const { records } = await listRecords(client, {
       of: 'keys',
       prefix,

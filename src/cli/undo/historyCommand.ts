@@ -8,6 +8,7 @@ import {
   SurfStoreClient,
 } from '../../client/index.js';
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
+import { historyFor } from '../../protocol/pagedReads.js';
 import { parseAge, refuseBareMinutes } from '../shared/duration.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
 import { addOutputFlags, clientCommand, print, terminalText, warn, UsageError } from '../shared/command.js';
@@ -48,7 +49,7 @@ export function historyCommand(program: Command): void {
   )
     .argument('[prefix]', 'show how far back the names with this prefix can be undone (default: all names)')
     .action((config: string, prefix: string | undefined, flags: Flags) =>
-      printStatus(config, flags, (client) => statusOf(client, prefix), prefix),
+      printStatus(config, flags, (client) => historyFor(client, { prefix }), prefix),
     );
   addOutputFlags(
     clientCommand(
@@ -95,13 +96,6 @@ export function historyCommand(program: Command): void {
         }),
       );
     });
-}
-
-/** Servers without archives may not know the option, and keep the same for all names. */
-async function statusOf(client: MetadataClient, prefix: string | undefined): Promise<HistoryStatus> {
-  const status = await client.getHistory();
-  const hasArchive = (status.files.archive ?? status.keys.archive) !== undefined;
-  return prefix !== undefined && hasArchive ? client.getHistory({ names: { prefix } }) : status;
 }
 
 async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistoryStatus> {

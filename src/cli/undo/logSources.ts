@@ -4,7 +4,7 @@ import { readCatalog } from '../../backup/catalog.js';
 import { recordedActivity, recordedVersions } from '../../backup/changes/recordedLog.js';
 import type { MetadataClient, Moment, NameSpace } from '../../client/index.js';
 import type { Activity } from '../../protocol/activity.js';
-import { type Version, versionsOf } from '../../protocol/pagedReads.js';
+import { historyFor, type Version, versionsOf } from '../../protocol/pagedReads.js';
 import type { Scope } from '../../revert/plan.js';
 import { warn, UsageError } from '../shared/command.js';
 import { otherSpaceHint } from '../shared/hints.js';
@@ -29,8 +29,8 @@ export function historySource(client: MetadataClient): LogSource {
     },
     versions: (of, name) => versionsOf(client, of, name),
     oldest: async (of, name) => {
-      const { oldest, archive } = (await client.getHistory())[of];
-      return (archive && (await client.getHistory({ names: { name } }))[of].archive?.oldest) ?? oldest;
+      const usage = (await historyFor(client, { name }))[of];
+      return (usage.archive ?? usage).oldest;
     },
     hint: (scope, remedy) => otherSpaceHint(client, scope, remedy),
   };

@@ -18,7 +18,7 @@ const CHANGE_BYTES = 32;
 const RESERVED_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The members of a stored file or key that decide the kind of a change. */
-type Stored = Revised & { readonly hashList?: unknown; readonly lease?: unknown; readonly expiry?: unknown };
+type Stored = Revised & { readonly hashList?: unknown };
 
 /**
  * @param prefixes the parts of the query's prefix that the caller may read
@@ -41,8 +41,8 @@ export function* activityOf(
   const finder = new BurstFinder(query, (revision) => history.timeOf(revision), prefixes);
   const add = (change: Change<Stored>): boolean =>
     finder.add(withLinks(history, change, prefixes), change.revision > after, () => [
-      lifeOf(change.previous),
-      lifeOf(history.writtenBy(change)),
+      lifeOf(history, change.previous),
+      lifeOf(history, history.writtenBy(change)),
     ]);
   let isComplete = false;
   // An attempt without memory is repeated, and its result is dropped.
@@ -55,8 +55,7 @@ export function* activityOf(
     if (!kept.hasLeft) isComplete = !add(kept);
   }
   if (finder.warning !== undefined) warn?.(finder.warning);
-  const { archive, retention } = history;
-  const start = archive?.start ?? retention.compactionRevision;
+  const { archive, retention, start } = history;
   const oldest = prefixes.reduce((max, prefix) => Math.max(max, history.oldestFor({ prefix })), start);
   const isCut = archive === undefined ? retention.completeAfter < start : archive.isCut || oldest > start;
   // A busy name may have lost changes that are newer than the listed ones of other names.
@@ -77,7 +76,7 @@ function withLinks(
   return { ...change, earlier: earlier ?? archive.tree.newestOf(name) };
 }
 
-function lifeOf(record: Stored | undefined): Life {
-  if (record === undefined || isTombstone(record.hashList)) return 'deleted';
-  return (record.lease ?? record.expiry) === undefined ? 'permanent' : 'expiring';
+/** To a history, a tombstone is a version like any other. */
+function lifeOf(history: History<Stored>, record: Stored | undefined): Life {
+  return isTombstone(record?.hashList) ? 'deleted' : history.lifeOf(record);
 }

@@ -171,6 +171,15 @@ export class History<Stored extends Revised> {
     return this.kept;
   }
 
+  /** No earlier change is kept, either in the archive or in the queue. */
+  get start(): number {
+    return this.kept?.start ?? this.state.compactionRevision;
+  }
+
+  private get archiveBytesMax(): number {
+    return Math.min(this.state.bytesMax, ARCHIVE_BYTES_MAX);
+  }
+
   /** The figures of the archive, including the changes that are moving there. */
   get archived(): (Pick<Archive<Stored>, 'start' | 'bytes' | 'size'> & { bytesMax: number }) | undefined {
     const { kept } = this;
@@ -179,7 +188,7 @@ export class History<Stored extends Revised> {
         start: kept.start,
         bytes: kept.bytes + this.movingBytes,
         size: kept.size + this.head - this.moved,
-        bytesMax: Math.min(this.state.bytesMax, ARCHIVE_BYTES_MAX),
+        bytesMax: this.archiveBytesMax,
       }
     );
   }
@@ -361,7 +370,7 @@ export class History<Stored extends Revised> {
       this.dropBefore(oldest + 1);
       state.compactedByBudget = true;
     }
-    this.moveToArchive(Math.min(state.bytesMax, ARCHIVE_BYTES_MAX));
+    this.moveToArchive(this.archiveBytesMax);
     if (queue.length - this.linked > UNLINKED_MAX) this.link(CHANGES_PER_SLICE);
     if (this.freed < this.moved) this.release();
   }
@@ -442,7 +451,7 @@ export class History<Stored extends Revised> {
   /** Concurrent holds merge into one that covers them all. False if the revision cannot be read any more. */
   hold(revision: number, untilMs: number): boolean {
     const { state } = this;
-    if (!this.isKept || revision < (this.kept?.start ?? state.compactionRevision)) return false;
+    if (!this.isKept || revision < this.start) return false;
     const other = state.hold ?? { revision, untilMs };
     state.hold = { revision: Math.min(revision, other.revision), untilMs: Math.max(untilMs, other.untilMs) };
     return true;
@@ -480,7 +489,7 @@ export class History<Stored extends Revised> {
   /** The time by which this revision was written, if it is known. */
   timeOf(revision: number): number | undefined {
     const { compactionRevision } = this.state;
-    if (revision < (this.kept?.start ?? compactionRevision)) return undefined;
+    if (revision < this.start) return undefined;
     const archived = revision < compactionRevision ? this.kept?.markFrom(revision) : undefined;
     return (archived ?? this.marks[this.firstMarkFrom(Math.max(revision, compactionRevision))])?.[1];
   }
