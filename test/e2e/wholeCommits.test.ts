@@ -64,12 +64,17 @@ describe('a commit of settings', () => {
     };
   }
 
-  /** Runs a command behind a relay, which lets `interfere` finish before it forwards the first transaction. */
-  async function runOvertaken(args: readonly string[], interfere: () => Promise<unknown>) {
+  /** Runs a command behind a relay, which lets `interfere` finish before it forwards the first transaction, and may refuse one path. */
+  async function runOvertaken(
+    args: readonly string[],
+    interfere: () => Promise<unknown>,
+    refusedPath?: string,
+  ) {
     let interference: Promise<unknown> | undefined;
     const relay = createServer((request, response) => {
       const { method, url: path, headers } = request;
       void buffer(request).then(async (body) => {
+        if (path === refusedPath) return void response.writeHead(400).end('refused by the relay');
         if (path.startsWith('/transactions')) await (interference ??= interfere());
         const onward = send({ method, path, headers, host: '127.0.0.1', port: cluster.port(0) }).end(body);
         const [answer] = (await once(onward, 'response')) as [IncomingMessage];
@@ -125,6 +130,13 @@ describe('a commit of settings', () => {
       expect([status, (await present()).state]).to.deep.equal([1, theirs]);
       expect(stderr).to.include('"app/"').and.include('so nothing is written');
     });
+
+  it('writes nothing with --delete-missing if it cannot learn whether the cluster has an archive', async () => {
+    const args = importOf('ours', NEW, '--delete-missing', 'app/');
+    const { status, stderr } = await runOvertaken(args, () => Promise.resolve(), '/history');
+    expect([status, (await present()).state]).to.deep.equal([1, {}]);
+    expect(stderr).to.include('refused by the relay');
+  });
 
   it('is not disturbed by a key that expires, or by one beside its prefix', async () => {
     const others = [

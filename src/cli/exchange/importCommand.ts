@@ -78,7 +78,11 @@ async function importKeys(config: string, path: string, flags: Flags): Promise<v
       transactionKeys,
     });
     await run.requireFit(config);
-    const history = await store.client.getHistory().catch(() => undefined);
+    const history = await store.client.getHistory().catch((error: unknown) => {
+      // Without the status, the import could not require that its prefix is unchanged.
+      if (prefix !== undefined && file.hasSettings) throw error;
+      return undefined;
+    });
     if (history !== undefined) warnOfBudget(plan, comparison, history.keys);
     if (dryRun) await run.show(flags.patch === true);
     else await ledger.run(() => run.write(ledger, history));
