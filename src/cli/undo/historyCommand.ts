@@ -49,7 +49,12 @@ export function historyCommand(program: Command): void {
   )
     .argument('[prefix]', 'show how far back the names with this prefix can be undone (default: all names)')
     .action((config: string, prefix: string | undefined, flags: Flags) =>
-      printStatus(config, flags, (client) => historyFor(client, { prefix }), prefix),
+      printStatus(
+        config,
+        flags,
+        (client) => (prefix === undefined ? client.getHistory() : historyFor(client, { prefix })),
+        prefix,
+      ),
     );
   addOutputFlags(
     clientCommand(
