@@ -169,9 +169,9 @@ describe('a program under run', () => {
       THREADED_SERVER,
       String(port),
     ]);
-    await printed(program, 'first');
+    await printed(program, 'first\n');
     await client.transact([{ key: 'app/a', value: 'second' }]);
-    await wait('the restart', () => program.hasEnded || program.stdout.includes('second'));
+    await wait('the restart', () => program.hasEnded || program.stdout.includes('second\n'));
     expect(program.stdout, program.stderr).to.equal('first\nsecond\n');
   });
 });
