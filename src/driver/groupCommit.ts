@@ -1,12 +1,14 @@
 import { type Clock, type Defer, atOnce, EventLoopBatch } from './clock.js';
 
 /**
- * The batching window in milliseconds. It is extended as long as each window brings back `RETURNING` (1/8) of the
- * expected clients.
+ * The batching window is the time that the last group took, within these limits, so it suits machines of any speed.
+ * It is extended as long as each window brings back `RETURNING` (1/8) of the expected clients.
  */
-const RETURN_MS = 2;
+const WINDOW_MS_MIN = 2;
+const WINDOW_MS_MAX = 10;
 const RETURNING = 1 / 8;
-/** The longest that a group waits for the previous group, which may never complete without a majority. */
+/** The longest that a group waits for the previous group, which may never complete without a majority.
+ * After this time, the clients of a completed group are no longer expected either. */
 const IN_FLIGHT_WAIT_MS_MAX = 20;
 /**
  * A wait pays off if the process was idle during it for at most this multiple of the time that the group then took to
@@ -14,10 +16,10 @@ const IN_FLIGHT_WAIT_MS_MAX = 20;
  */
 const WORTH = 2;
 /**
- * After a wait that did not pay off, a number of groups are sent without waiting for clients. That number grows
- * exponentially unless most waits pay off.
+ * After a wait that did not pay off, no group waits for clients for a number of windows. That number grows exponentially
+ * unless most waits pay off.
  */
-const WITHOUT_WAIT_MAX = 1024;
+const PAUSE_WINDOWS_MAX = 64;
 const GROWTH = 8;
 const DECAY = 1 / 2;
 
@@ -54,15 +56,18 @@ export class GroupCommit<Request> {
   private inFlight = 0;
   /** The number of clients that were active when the last group was done. */
   private expected = 0;
-  /** How many of the next groups are sent without waiting for clients. */
-  private groupsWithoutWait = 0;
-  /** The value that `groupsWithoutWait` takes after the next wait that does not pay off. */
-  private groupsWithoutWaitNext = 1;
+  private windowMs = WINDOW_MS_MIN;
+  private releasedAtMs = 0;
+  private answeredAtMs = 0;
+  /** Until then, groups are sent without waiting for clients. */
+  private pausedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The length of the pause after the next wait that does not pay off. */
+  private pauseWindows = 1;
   private timer: { readonly isForClients: boolean; readonly cancel: () => void } | undefined;
   /** {@link idleMs} when a group began to wait for clients; undefined if none has since the last answer. */
   private idleBefore: number | undefined;
-  /** The last wait during which all expected clients returned: its idle time, and when it ended. */
-  private waited: { readonly idleMs: number; readonly until: number } | undefined;
+  /** The idle time of the last group's wait, if most of the expected clients returned during it. */
+  private waitedMs: number | undefined;
 
   constructor(
     private readonly options: GroupOptions,
@@ -100,7 +105,7 @@ export class GroupCommit<Request> {
     this.batch.clear();
     this.held = [];
     this.inFlight = this.expected = 0;
-    this.idleBefore = this.waited = undefined;
+    this.idleBefore = this.waitedMs = undefined;
   }
 
   private consider(): void {
@@ -108,14 +113,22 @@ export class GroupCommit<Request> {
     if (clock === undefined) this.release();
     else if (this.inFlight > 0)
       this.waitFor(clock, Math.min(IN_FLIGHT_WAIT_MS_MAX, groupIntervalMs?.() ?? Infinity), false);
-    else if (this.groupsWithoutWait === 0 && this.held.length < this.expected) {
+    else if (this.held.length < this.expected && this.mayWait(clock.now())) {
       this.idleBefore ??= this.idleMs(clock);
-      this.waitFor(clock, RETURN_MS, true);
+      this.waitFor(clock, this.windowMs, true);
     } else {
-      if (this.idleBefore !== undefined)
-        this.waited = { idleMs: this.idleMs(clock) - this.idleBefore, until: clock.now() };
+      this.endWait(clock);
       this.release();
     }
+  }
+
+  private endWait(clock: Clock): void {
+    if (this.idleBefore !== undefined) this.waitedMs = this.idleMs(clock) - this.idleBefore;
+  }
+
+  private mayWait(nowMs: number): boolean {
+    const isRecent = this.idleBefore !== undefined || nowMs - this.answeredAtMs < IN_FLIGHT_WAIT_MS_MAX;
+    return isRecent && nowMs >= this.pausedUntilMs;
   }
 
   private waitFor(clock: Clock, ms: number, isForClients: boolean): void {
@@ -127,8 +140,10 @@ export class GroupCommit<Request> {
       if (!isForClients) this.release();
       else if (this.held.length - length >= RETURNING * this.expected) this.waitFor(clock, ms, true);
       else {
+        // A few stragglers do not make the wait useless. They join the next group.
+        if (this.held.length > Math.max(1, this.expected / 2)) this.endWait(clock);
+        else this.pause(clock.now());
         this.release();
-        this.backOffWaiting();
       }
     });
     this.timer = { isForClients, cancel };
@@ -136,20 +151,23 @@ export class GroupCommit<Request> {
 
   /** Once a group is answered, checks whether its wait paid off. It may have been ended only by unrelated clients. */
   private evaluateWait(): void {
-    const { waited, options } = this;
-    this.idleBefore = this.waited = undefined;
-    if (waited === undefined || options.clock === undefined) return;
-    if (waited.idleMs > WORTH * (options.clock.now() - waited.until)) this.backOffWaiting();
-    else this.groupsWithoutWaitNext = Math.max(1, DECAY * this.groupsWithoutWaitNext);
+    const { waitedMs } = this;
+    this.idleBefore = this.waitedMs = undefined;
+    this.answeredAtMs = this.options.clock?.now() ?? 0;
+    const groupMs = this.answeredAtMs - this.releasedAtMs;
+    this.windowMs = Math.min(Math.max(WINDOW_MS_MIN, Math.round(groupMs)), WINDOW_MS_MAX);
+    if (waitedMs === undefined) return;
+    if (waitedMs > WORTH * groupMs) this.pause(this.answeredAtMs);
+    else this.pauseWindows = Math.max(1, DECAY * this.pauseWindows);
   }
 
   private idleMs(clock: Clock): number {
     return this.options.idleMs?.() ?? clock.now();
   }
 
-  private backOffWaiting(): void {
-    this.groupsWithoutWait = this.groupsWithoutWaitNext;
-    this.groupsWithoutWaitNext = Math.min(WITHOUT_WAIT_MAX, GROWTH * this.groupsWithoutWaitNext);
+  private pause(nowMs: number): void {
+    this.pausedUntilMs = nowMs + this.pauseWindows * this.windowMs;
+    this.pauseWindows = Math.min(PAUSE_WINDOWS_MAX, GROWTH * this.pauseWindows);
   }
 
   private release(): void {
@@ -157,7 +175,7 @@ export class GroupCommit<Request> {
     this.stopTimer();
     this.held = [];
     this.inFlight += held.length;
-    this.groupsWithoutWait = Math.max(0, this.groupsWithoutWait - 1);
+    this.releasedAtMs = this.options.clock?.now() ?? 0;
     this.handOver(held);
   }
 

@@ -170,8 +170,49 @@ describe('group commit', () => {
     groups.pass(10);
     groups.answer();
     groups.ask(2);
-    groups.pass(2);
+    expect(groups.waitsForClients).to.equal(true);
+    groups.pass(10);
     expect(groups.sent, 'too few').to.deep.equal([1, 16, 16, 2]);
+  });
+
+  for (const { groupMs, windowMs } of [
+    { groupMs: 6, windowMs: 6 },
+    { groupMs: 15, windowMs: 10 },
+  ])
+    it(`waits ${windowMs} ms for the clients of a group that took ${groupMs} ms`, () => {
+      const groups = new Groups();
+      groups.ask(16);
+      groups.round();
+      groups.pass(groupMs);
+      groups.answer();
+      groups.ask(1);
+      groups.pass(windowMs - 1);
+      expect(groups.sent).to.deep.equal([1, 16]);
+      groups.pass(1);
+      expect(groups.sent).to.deep.equal([1, 16, 1]);
+    });
+
+  it('goes on waiting for clients after a few of them have been late', () => {
+    const groups = new Groups();
+    groups.ask(16);
+    groups.round();
+    groups.answer();
+    groups.ask(14);
+    groups.pass(4);
+    groups.ask(2);
+    groups.pass(3);
+    groups.round();
+    expect(groups.sent).to.deep.equal([1, 16, 14, 16]);
+  });
+
+  it('does not wait for the clients of a group that ended long ago', () => {
+    const groups = new Groups();
+    groups.ask(16);
+    groups.round();
+    groups.answer();
+    groups.pass(20);
+    groups.ask(1);
+    expect(groups.sent).to.deep.equal([1, 16, 1]);
   });
 
   /** Of two clients one always comes back a millisecond after the other, and an answer takes 0.4 ms. */
