@@ -5,6 +5,7 @@ import type { RaftCore } from '../../src/raft/core.js';
 import type { LeadershipTransfer } from '../../src/raft/leadershipTransfer.js';
 import type { Leader } from '../../src/raft/leader.js';
 import type { Membership } from '../../src/raft/membership/membership.js';
+import { PACED_TICKS } from '../../src/raft/progress.js';
 import type { Candidacy, Roles } from '../../src/raft/roles.js';
 import type { RaftState } from '../../src/raft/state.js';
 import type { NodeId } from '../../src/raft/types.js';
@@ -204,7 +205,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ),
     silentTicks: { atRest: (ticks: number) => (ticks < SILENT_TICKS ? 0 : SILENT_TICKS) },
     hasAnswered: always(true),
-    ...all(always(false), 'isInUse', 'wasInUse', 'isBehind'),
+    ...all(always(false), 'isBehind'),
+    ...all(always(PACED_TICKS + 1), 'idleTicks', 'gapTicks'),
     awaitedTicks: always(0),
   },
   ReadIndex: {

@@ -271,11 +271,11 @@ export class Leader {
 
   /**
    * Called when a batch is durable. With a slow disk its entries were sent earlier, so each follower that is still
-   * writing them now receives the conditional commit index. Its response then arrives one disk write after the proposal
-   * instead of two.
+   * writing them now receives the conditional commit index, if a client waits for that. Its response then arrives one
+   * disk write after the proposal instead of two.
    */
   persisted(): void {
-    if (!this.state.isDiskSlow) return;
+    if (!this.state.isDiskSlow || this.pacing.storedFirstIndex <= this.state.commitIndex) return;
     for (const [peer, progress] of this.followers) {
       const { lastIndex, conditionalCommit: before } = progress.appendInFlight;
       const conditionalCommit = this.committedWith(progress, lastIndex);

@@ -5,7 +5,7 @@ import type { NodeId } from './types.js';
 
 /**
  * Decides whether a leader may delay an append. Neither of the two rules here is in the paper, and safety depends on
- * neither: they only delay messages, by two ticks at most.
+ * neither: they only delay messages, by three ticks at most.
  */
 export class Pacing {
   /** The newest entry whose client waits until a majority knows that it is committed. */
@@ -64,11 +64,11 @@ export class Pacing {
 
   /**
    * Thrifty sending (EPaxos, Moraru et al. 2013): under load, a follower that is not needed for the quorum gets one
-   * append per tick, which leaves more network, disk and CPU capacity for the others.
+   * append in three ticks, which leaves more network, disk and CPU capacity for the others.
    *
-   *     tick        |                  |                  |
-   *     needed      | 1   2-3   4   5  | 6   7-8   9      | 10
-   *     spare       | 1                | 2-6              | 7-10
+   *     tick        |        |        |        |        |        |        |
+   *     needed      | 1  2-3 | 4      | 5  6   | 7-8    | 9      | 10     | 11
+   *     spare       | 1      |        |        | 2-8    |        |        | 9-11
    *
    * A commit notice that no client is waiting for may be delayed for any follower. However, the last update that a
    * client is waiting for goes to all followers immediately, as does its commit, because the assignment's testers check

@@ -1,5 +1,8 @@
 import type { Identity, Snapshot } from './types.js';
 
+/** Under load, a follower that nobody waits for gets one append in this many ticks. */
+export const PACED_TICKS = 3;
+
 type Incarnations = Identity['met'];
 
 /** A snapshot being sent to a follower. `nextChunk` equals the number of chunks once all of them have arrived. */
@@ -72,9 +75,9 @@ export class Progress {
   private inFlightTicks = 0;
   private sequence = 0;
   private hasAnswered = false;
-  /** Whether appends have been sent since the last tick, and in the tick before. */
-  private isInUse = false;
-  private wasInUse = false;
+  /** The ticks since the last append, and between the last two ticks that had one. Counting ends above the limit. */
+  private idleTicks = PACED_TICKS + 1;
+  private gapTicks = PACED_TICKS + 1;
   /** The number of ticks for which the follower is exempt from pacing, because it is serving reads. */
   private awaitedTicks = 0;
   /** Whether there was more to send than its last append could carry. */
@@ -131,11 +134,11 @@ export class Progress {
   }
 
   /**
-   * Whether an append may be delayed until the next tick: the follower is getting an append in every tick, has already
-   * had one in this tick, and is at most one append behind.
+   * Whether an append may be delayed until the next tick: the follower is getting appends regularly, its next one is not
+   * due yet, and it is at most one append behind.
    */
   get mayWait(): boolean {
-    const hasEnough = this.isInUse && this.wasInUse && !this.isBehind;
+    const hasEnough = this.gapTicks <= PACED_TICKS && this.idleTicks < PACED_TICKS && !this.isBehind;
     return hasEnough && this.awaitedTicks === 0 && !this.isProbing;
   }
 
@@ -242,8 +245,7 @@ export class Progress {
   tick(inFlightTicksMax: number): void {
     if (this.catchUpRound !== null && (this.catchUpRound.ticksLeft -= 1) <= 0) this.isCaughtUp = false;
     this.silentTicks += 1;
-    this.wasInUse = this.isInUse;
-    this.isInUse = false;
+    this.idleTicks = Math.min(this.idleTicks + 1, PACED_TICKS + 1);
     this.awaitedTicks = Math.max(0, this.awaitedTicks - 1);
     if (this.inFlight.length === 0) return;
     this.inFlightTicks += 1;
@@ -354,7 +356,8 @@ export class Progress {
 
   private markInFlight(lastIndex: number, readRound: number, conditionalCommit: number): number {
     this.sequence += 1;
-    this.isInUse = true;
+    if (this.idleTicks > 0) this.gapTicks = this.idleTicks;
+    this.idleTicks = 0;
     this.sentRound = readRound;
     const isPipelined = this.inFlight.length > 0;
     this.inFlight = [

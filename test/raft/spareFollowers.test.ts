@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { RaftConfig } from '../../src/raft/config.js';
+import { PACED_TICKS } from '../../src/raft/progress.js';
 import type { NodeId } from '../../src/raft/types.js';
 import { CoreHarness, type Outcome } from '../support/coreHarness.js';
 import { accept, sentOf } from '../support/coreMessages.js';
@@ -12,7 +13,7 @@ function receivers({ messages }: Pick<Outcome, 'messages'>): Map<NodeId, number>
 /** A leader in the midst of many proposals; at this moment all followers hold all of them. */
 function underLoad(size: number, id = 0, config: Partial<RaftConfig> = {}): CoreHarness {
   const leader = CoreHarness.leader({ size, id, config });
-  for (let tick = 0; tick < 3; tick += 1) {
+  for (let tick = 0; tick <= PACED_TICKS; tick += 1) {
     for (let count = 0; count < 3; count += 1) leader.replicate(leader.proposeForCommit());
     leader.replicate({ messages: leader.tick() });
   }
@@ -31,7 +32,7 @@ describe('a follower without which the leader has a majority', () => {
     [5, 2],
     [7, 3],
   ] as const) {
-    it(`waits under load: an entry goes to ${needed} of ${size - 1} followers, and at the next tick to the others`, () => {
+    it(`waits under load: an entry goes to ${needed} of ${size - 1} followers, and to the others after three ticks`, () => {
       const leader = underLoad(size);
       const first = leader.proposeForCommit();
       expect([...receivers(first).values()]).to.deep.equal(Array<number>(needed).fill(1));
@@ -39,7 +40,7 @@ describe('a follower without which the leader has a majority', () => {
       leader.replicate(leader.proposeForCommit());
       expect(leader.status.commitIndex, 'committed without the others').to.equal(leader.status.lastIndex);
       expect(leader.core.quietTicks, 'the tick may not be put off').to.equal(0);
-      const others = receivers({ messages: leader.tick() });
+      const others = receivers({ messages: leader.tick(PACED_TICKS) });
       for (const peer of receivers(first).keys()) others.delete(peer);
       expect([...others.values()], 'all that gathered, in one message').to.deep.equal(
         Array<number>(size - 1 - needed).fill(2),
@@ -70,7 +71,7 @@ describe('a follower without which the leader has a majority', () => {
     const leader = underLoad(3, 0, { appendEntriesMax: 2 });
     for (let count = 0; count < 7; count += 1) leader.replicate(leader.proposeForCommit());
     const sizes: number[] = [];
-    for (let [next] = sentOf(leader.tick(), 'appendEntries', 2); next !== undefined;) {
+    for (let [next] = sentOf(leader.tick(PACED_TICKS), 'appendEntries', 2); next !== undefined;) {
       sizes.push(next.entries.length);
       [next] = sentOf(leader.receive(accept(next)), 'appendEntries', 2);
     }
@@ -79,7 +80,7 @@ describe('a follower without which the leader has a majority', () => {
 
   it('receives an entry at once after a pause', () => {
     const leader = underLoad(3);
-    leader.replicate({ messages: leader.tick(2) });
+    leader.replicate({ messages: leader.tick(PACED_TICKS + 1) });
     expect(receivers(leader.proposeForCommit()).size).to.equal(2);
   });
 
@@ -90,11 +91,11 @@ describe('a follower without which the leader has a majority', () => {
     expect([...receivers(replaced)]).to.deep.equal([[3 - busy, 1]]);
   });
 
-  it('takes the place of one that falls silent, after a tick', () => {
+  it('takes the place of one that falls silent, after two ticks', () => {
     const leader = underLoad(3);
     const [[silent = 0] = []] = receivers(leader.proposeForCommit());
     const spare = 3 - silent;
-    const messages = leader.tick();
+    const messages = leader.tick(2);
     expect([...receivers({ messages })]).to.deep.equal([[spare, 1]]);
     leader.replicate({ messages });
     expect(leader.status.commitIndex).to.equal(leader.status.lastIndex);
@@ -135,14 +136,14 @@ describe('a commit that no client waits to be known', () => {
     expect([...receivers(leader.receive(accept(second)))]).to.deep.equal([[second.to, 0]]);
   });
 
-  it('waits under load for the next entry, or the next tick', () => {
+  it('waits under load for the next entry, or for three ticks', () => {
     const leader = underLoad(3);
     leader.replicate(leader.proposeForCommit());
     const [append] = sentOf(leader.proposeForCommit(), 'appendEntries');
     if (append === undefined) throw new Error('nothing was sent');
     expect(receivers(leader.receive(accept(append))).size, 'at its commit').to.equal(0);
     expect(leader.status.commitIndex).to.equal(leader.status.lastIndex);
-    const told = sentOf(leader.tick(), 'appendEntries', append.to);
+    const told = sentOf(leader.tick(PACED_TICKS), 'appendEntries', append.to);
     expect(told.map(({ leaderCommit }) => leaderCommit)).to.deep.equal([leader.status.commitIndex]);
   });
 });
@@ -167,7 +168,7 @@ describe('an update whose client waits until a majority knows of it', () => {
     ]).to.have.members([0, 0, 2, 2]);
   });
 
-  it('waits for the next tick with a follower that the majority does not need, while others come after it', () => {
+  it('waits with a follower that the majority does not need, while others come after it', () => {
     const leader = underLoad(5);
     const needed = sentOf(proposeTwo(leader), 'appendEntries');
     leader.propose();
