@@ -11,6 +11,8 @@ import { tokenHeaders } from './forwardedTokens.js';
 
 /** After this time, the held commands join the pool's queue, so that the pool opens another connection when it may. */
 const HOLD_MS_MAX = 50;
+/** Commands wait for returning clients for a third of the time that the last request took, and at most this long. */
+const GATHER_MS_MAX = 3;
 const BATCH_COMMANDS_MAX = 100;
 const BATCH_CHARS_MAX = 4 * SLICE_CHARS;
 /** After the leader has refused a batch, commands are sent one by one for this time. */
@@ -31,13 +33,17 @@ interface Proposal {
 /**
  * Forwards short commands to one leader. The commands of one event-loop iteration share a request. A connection carries
  * one request at a time, and TLS connections are opened slowly, so commands that would have to wait for a connection are
- * held and then share a request too.
+ * held and then share a request too. So do the clients of one answer, if they return promptly: the leader's group waits
+ * for them anyway, and a request costs as much as several commands.
  */
 export class ProposalBatches {
   private readonly held = new Set<Proposal>();
   private timer: NodeJS.Timeout | undefined;
   private unbatchedUntil = 0;
   private endOfTurn: NodeJS.Immediate | undefined;
+  /** The clients that have been answered since the last request, until when they are expected, and the wait for them. */
+  private returning = { clients: 0, untilMs: 0, waitMs: 0 };
+  private gathering: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly leader: Pick<PeerClient, 'call' | 'wouldWait'>,
@@ -71,12 +77,23 @@ export class ProposalBatches {
     });
     this.endOfTurn ??= setImmediate(() => {
       this.endOfTurn = undefined;
-      this.sendUnlessWaiting();
+      this.sendUnlessGathering();
     });
     return { promise, cancel: () => proposal.cancel() };
   }
 
+  private sendUnlessGathering(): void {
+    const { clients, untilMs, waitMs } = this.returning;
+    if (this.held.size === 0) return;
+    if (this.held.size < clients && waitMs > 0 && performance.now() < untilMs)
+      this.gathering ??= setTimeout(this.sendUnlessWaiting, waitMs);
+    else this.sendUnlessWaiting();
+  }
+
   private readonly sendUnlessWaiting = (): void => {
+    clearTimeout(this.gathering);
+    this.gathering = undefined;
+    this.returning.clients = 0;
     if (this.held.size === 0) return;
     if (this.leader.wouldWait('forwarded')) this.timer ??= setTimeout(() => this.sendHeld(), HOLD_MS_MAX);
     else this.sendHeld();
@@ -134,7 +151,16 @@ export class ProposalBatches {
       ...waitHeaders(waitMsMax),
       ...tokenHeaders(proposals.map(({ tokens }) => tokens)),
     });
-    call.promise.then(this.sendUnlessWaiting, this.sendUnlessWaiting);
+    const sentAtMs = performance.now();
+    call.promise.then(() => {
+      const nowMs = performance.now();
+      const tookMs = nowMs - sentAtMs;
+      const clients = this.returning.clients + proposals.length;
+      const waitMs = Math.min(Math.floor(tookMs / 3), GATHER_MS_MAX);
+      this.returning = { clients, untilMs: nowMs + tookMs, waitMs };
+      // Commands that have waited for this connection need not wait again.
+      if (this.timer !== undefined) this.sendUnlessWaiting();
+    }, this.sendUnlessWaiting);
     return call;
   }
 }

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import { ProposalBatches } from '../../../src/server/peers/proposalBatches.js';
 import { ignore } from '../../../src/wire/net/connections.js';
@@ -60,6 +61,14 @@ describe('peers: commands that would wait for a connection to the leader', () =>
     await outcomesOf([propose('a')]);
     expect(await outcomesOf(['b', 'c'].map(propose))).to.deep.equal(['b', 'c']);
     expect(requests.at(-1)).to.equal('surfstore.proposeAll b,c');
+  });
+
+  it('wait for the other clients of a slow answer, but not for those that stay away', async () => {
+    const propose = await occupied((commands) => sleep(200, echo(commands)));
+    await outcomesOf(['a', 'b'].map(propose));
+    await Promise.all([propose('c').promise, nextTurn().then(() => propose('d').promise)]);
+    await propose('e').promise;
+    expect(requests.slice(-2)).to.deep.equal(['surfstore.proposeAll c,d', 'surfstore.propose e']);
   });
 
   it('all get the fault of the whole request', async () => {
