@@ -546,6 +546,8 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.persistQueue.add(output, (message) => this.guard(() => deliver(message)));
     // A synchronous storage failure may have stopped this node.
     if (this.lifecycle.state !== 'running') return;
+    // The disk works while the messages are sent, and while earlier entries are applied.
+    if (output.batch !== null) this.options.storage.beginWriting?.();
     output.messages.forEach(deliver);
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
     this.applyAndSettle(output);

@@ -50,6 +50,8 @@ export interface Storage {
   /** Without it, the core holds the whole log in memory. */
   readonly reader?: EntryReader;
   persist(batch: StorageBatch, done: (error: Error | null) => void): void;
+  /** Starts to write the submitted batches without waiting for further ones, unless that would block the caller. */
+  beginWriting?(): void;
   /**
    * Writes a new snapshot incrementally, without replacing the stored one or blocking batches. `done` is called once
    * all of it is durable, with the stored form of the snapshot, whose chunks may be read from disk on demand as long as

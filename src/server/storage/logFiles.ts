@@ -218,6 +218,11 @@ export class SegmentWriter {
     return this.pace.isSlow;
   }
 
+  /** Whether small groups are written on the event loop. */
+  get mayBlock(): boolean {
+    return this.pace.isQuickFor(0);
+  }
+
   /** The number of the segment that is written to. */
   get number(): number {
     return this.current.number;

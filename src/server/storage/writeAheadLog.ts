@@ -188,6 +188,10 @@ export class WriteAheadLog implements Storage {
     this.wake();
   }
 
+  beginWriting(): void {
+    if (!this.writer.mayBlock) this.start();
+  }
+
   stage(snapshot: Snapshot, done: StageDone): void {
     this.stageStream(snapshot, (error, staged) => done(error, error === null ? staged : snapshot));
   }
@@ -239,16 +243,19 @@ export class WriteAheadLog implements Storage {
     return failure !== null;
   }
 
+  /** Waits for a microtask, so that all batches submitted synchronously go into one group. */
   private wake(): void {
-    if (this.isRunning) return;
+    if (!this.isRunning && this.waiting.length === 1) void Promise.resolve().then(() => this.start());
+  }
+
+  private start(): void {
+    if (this.isRunning || this.waiting.length === 0) return;
     this.isRunning = true;
     this.running = this.run();
   }
 
   /** Processes the queue until it is empty. */
   private async run(): Promise<void> {
-    // Yield first, so that all batches submitted synchronously go into one group.
-    await Promise.resolve();
     for (;;) {
       const group = this.takeGroup();
       if (group.length === 0) break;
@@ -442,6 +449,7 @@ export class WriteAheadLog implements Storage {
   }
 
   private async shutDown(): Promise<void> {
+    this.start();
     while (this.isRunning || this.loads.size > 0) await Promise.all([this.running, ...this.loads]);
     await this.staging;
     this.failure ??= new StorageError('io', `The data directory ${this.directory} is closed.`);
