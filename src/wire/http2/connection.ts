@@ -37,10 +37,11 @@ const LINGER_MS = 1_000;
 const ROUND_TRIP_MS_MAX = 1_000;
 
 /**
- * Go's gRPC answers almost every response with this ping, to estimate the bandwidth. Its acknowledgment waits for the next
- * response, which halves the writes to the socket.
+ * Go's gRPC answers a response with this ping, to estimate the bandwidth, unless an earlier one is unacknowledged. Short
+ * responses need no estimate, so the acknowledgment waits for a long one, which halves the client's messages.
  */
 const BANDWIDTH_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+const PING_HELD = { msMax: 1_000, belowBytes: 8 * 1024 };
 
 const NO_BYTES = Buffer.alloc(0);
 const SETTINGS = Buffer.concat([
@@ -71,6 +72,7 @@ export class Http2Connection implements FrameHandler {
   /** The share of {@link TURN} that is used. */
   private work = 0;
   private throttle: NodeJS.Timeout | undefined;
+  private heldPing: NodeJS.Timeout | undefined;
   /** Set from the first GOAWAY of a graceful shutdown on. */
   private closing: NodeJS.Timeout | undefined;
   private isScheduled = false;
@@ -227,9 +229,21 @@ export class Http2Connection implements FrameHandler {
 
   onPing(data: Buffer): void {
     this.onIgnored();
-    if (data.equals(BANDWIDTH_PING) && this.sender.waiting.size === 0)
-      this.writer.frameLater(FRAME.ping, FLAG.ack, 0, data);
+    this.releasePing();
+    if (data.equals(BANDWIDTH_PING) && !this.isSendingMuch)
+      this.heldPing = setTimeout(this.releasePing, PING_HELD.msMax).unref();
     else this.writer.frame(FRAME.ping, FLAG.ack, 0, data);
+  }
+
+  private readonly releasePing = (): void => {
+    if (this.heldPing === undefined) return;
+    clearTimeout(this.heldPing);
+    this.heldPing = undefined;
+    this.writer.frame(FRAME.ping, FLAG.ack, 0, BANDWIDTH_PING);
+  };
+
+  private get isSendingMuch(): boolean {
+    return this.sender.waiting.size > 0 || this.writer.unsent >= PING_HELD.belowBytes;
   }
 
   onPingAck(): void {
@@ -316,6 +330,7 @@ export class Http2Connection implements FrameHandler {
   private readonly endTurn = (): void => {
     const { sender, socket } = this;
     if (sender.waiting.size > 0) sender.resume();
+    if (this.isSendingMuch) this.releasePing();
     this.writer.flush();
     this.isScheduled = false;
     this.work = 0;
@@ -346,6 +361,7 @@ export class Http2Connection implements FrameHandler {
   private end(): void {
     if (this.isOver) return;
     this.isOver = true;
+    clearTimeout(this.heldPing);
     for (const stream of this.streams.values()) stream.close();
     if (this.socket.destroyed) return;
     this.writer.end();

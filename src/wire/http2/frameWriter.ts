@@ -7,7 +7,6 @@ const BUFFER_BYTES = 16 * 1024;
 /** Holds all that the streams of a connection may have unsent. */
 const LARGE_BYTES = 160 * 1024;
 const SPARES_MAX = 16;
-const HOLD_MS = 100;
 /** Large buffers are reused, because V8 runs a full garbage collection for every 64 MiB of new ones. */
 const spares: Buffer[] = [];
 const word = Buffer.alloc(4);
@@ -18,9 +17,6 @@ export class FrameWriter {
   private from = 0;
   private to = 0;
   private hasSentFields = false;
-  /** Whether the only waiting frame is that of {@link frameLater}. */
-  private isHolding = false;
-  private holdTimer: NodeJS.Timeout | undefined;
 
   /** @param scheduleFlush is called when frames wait, and when the socket has taken a write that had to wait */
   constructor(
@@ -34,27 +30,6 @@ export class FrameWriter {
   }
 
   frame(type: number, flags: number, id: number, payload: Uint8Array): void {
-    this.add(type, flags, id, payload);
-    this.isHolding = false;
-    this.scheduleFlush();
-  }
-
-  /** Adds a frame that leaves with the next other frame, or else after {@link HOLD_MS}. */
-  frameLater(type: number, flags: number, id: number, payload: Uint8Array): void {
-    const wasEmpty = this.to === this.from;
-    this.add(type, flags, id, payload);
-    this.isHolding = wasEmpty;
-    if (!wasEmpty) this.scheduleFlush();
-    else if (this.holdTimer === undefined) this.holdTimer = setTimeout(this.endHold, HOLD_MS).unref();
-    else this.holdTimer.refresh();
-  }
-
-  private readonly endHold = (): void => {
-    if (this.isHolding) this.scheduleFlush();
-    this.isHolding = false;
-  };
-
-  private add(type: number, flags: number, id: number, payload: Uint8Array): void {
     const size = HEAD_BYTES + payload.length;
     if (this.to + size > this.buffer.length) this.grow(size);
     const { buffer, to } = this;
@@ -63,6 +38,7 @@ export class FrameWriter {
     buffer.writeInt32BE(id, to + 5);
     buffer.set(payload, to + HEAD_BYTES);
     this.to += size;
+    this.scheduleFlush();
   }
 
   /** RST_STREAM or WINDOW_UPDATE. */
@@ -87,7 +63,7 @@ export class FrameWriter {
   /** Keeps at most one write in the socket, where each small write would cost far more memory than its bytes. */
   flush(): void {
     const { socket, buffer } = this;
-    if (this.to === this.from || this.isHolding || socket.writableLength > 0 || !socket.writable) return;
+    if (this.to === this.from || socket.writableLength > 0 || !socket.writable) return;
     let hasWaited = false;
     socket.write(this.take(), (error) => {
       // Another kind of stream may still refer to the bytes.

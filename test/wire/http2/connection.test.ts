@@ -241,11 +241,11 @@ describe('an HTTP/2 connection', () => {
   describe("the ping with which Go's gRPC estimates the bandwidth", () => {
     const estimate = frame(FRAME.ping, 0, 0, hex('02041010090e0707'));
 
-    it('is acknowledged together with the next response', async () => {
-      await send(estimate);
-      expect(peer.of(FRAME.ping)).to.deep.equal([]);
-      await send(open(1), last(1));
-      expect([peer.of(FRAME.ping).length, peer.of(FRAME.headers, 1).length > 0]).to.deep.equal([1, true]);
+    it('is acknowledged together with the next long response', async () => {
+      await send(estimate, open(1), last(1));
+      expect([peer.of(FRAME.ping).length, peer.of(FRAME.headers, 1).length > 0]).to.deep.equal([0, true]);
+      await send(open(3), last(3, 10_000));
+      expect(peer.of(FRAME.ping)).to.have.length(1);
     });
 
     it('is acknowledged on an idle connection too, time and again', async () => {
