@@ -5,6 +5,7 @@ import { ALL_CHANGES } from '../../protocol/allChanges.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
 import { RevokedTokenError, ServiceError } from '../../protocol/errors.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
+import { digestOfToken } from '../../util/tokenDigest.js';
 import type { Caller } from '../../wire/http/clientCall.js';
 import { HttpCall } from '../../wire/http/httpCall.js';
 import { certifiedNameOf } from '../../wire/net/clientCertificate.js';
@@ -33,18 +34,9 @@ const REALM = 'realm="surfstore"';
  */
 export type Needs = AccessLevel | `prefix ${Right}` | 'status';
 
-interface Lookup {
-  readonly headers: IncomingHttpHeaders;
-  readonly tokens: Tokens;
-  readonly version: number | undefined;
-  /** Equal requests share their `headers`, and a token may expire between two of them. */
-  readonly atMs: number;
-  readonly found: Principal | TokenProblem;
-}
-
 /** What a server has for the tokens of its cluster. */
 interface ClusterTokens {
-  readonly table: Pick<TokenTable, 'get' | 'version'>;
+  readonly table: Pick<TokenTable, 'get'>;
   readonly rounds: Pick<TokenRounds, 'join'>;
   readonly uses: Pick<TokenUses, 'note'>;
 }
@@ -69,8 +61,8 @@ export class Access {
   /** In-flight calls, each with its principal and the highest level that it has required. */
   private readonly inFlight = new Map<HttpCall, { principal: Principal; level: AccessLevel }>();
   private readonly followers: (() => void)[] = [];
-  /** A request is checked up to four times in a row, and each lookup computes a SHA-256. */
-  private lastLookup: Lookup | undefined;
+  /** A request is checked up to four times, and equal requests share their headers. */
+  private readonly digests = new WeakMap<IncomingHttpHeaders, string>();
   private readonly holders: TokenHolders;
 
   /** @param counted receives the name of the token of each request */
@@ -89,7 +81,7 @@ export class Access {
 
   /** The holder of a token, as far as this server knows. */
   find(token: string): Principal | TokenProblem {
-    return this.holders.find(token, Date.now());
+    return this.holders.find(digestOfToken(token), Date.now());
   }
 
   /**
@@ -194,22 +186,10 @@ export class Access {
   }
 
   private lookUp(headers: IncomingHttpHeaders | undefined): Principal | TokenProblem {
-    const { current } = this.tokens;
-    if (headers === undefined) return current.everybody;
-    const { lastLookup: last } = this;
-    const atMs = Date.now();
-    const version = this.cluster?.table.version;
-    if (
-      last?.headers === headers &&
-      last.tokens === current &&
-      last.version === version &&
-      last.atMs === atMs
-    )
-      return last.found;
-    const token = tokenIn(headers);
-    const found = token === undefined ? current.everybody : this.holders.find(token, atMs);
-    this.lastLookup = { headers, tokens: current, version, atMs, found };
-    return found;
+    if (headers?.authorization === undefined) return this.current.everybody;
+    let digest = this.digests.get(headers);
+    if (digest === undefined) this.digests.set(headers, (digest = digestOfToken(tokenIn(headers) ?? '')));
+    return this.holders.find(digest, Date.now());
   }
 }
 

@@ -1,6 +1,5 @@
 import { type Holder, holderOfRecord, type Principal, type Tokens } from '../../config/tokensFile.js';
 import type { TokenRecord } from '../../protocol/tokens.js';
-import { digestOfToken } from '../../util/tokenDigest.js';
 import type { TokenTable } from '../stateMachine/tokenTable.js';
 
 /** Why a token admits nobody. */
@@ -18,8 +17,7 @@ export class TokenHolders {
     private readonly table: Pick<TokenTable, 'get'> | undefined,
   ) {}
 
-  find(token: string, nowMs: number): Principal | TokenProblem {
-    const digest = digestOfToken(token);
+  find(digest: string, nowMs: number): Principal | TokenProblem {
     const line = this.file.current.holders.get(digest);
     const record = line?.isPeer === true ? undefined : this.table?.get(digest);
     if (record === 'revoked') return record;

@@ -19,7 +19,6 @@ export class TokenTable implements StatePart<TokenTableRecord> {
   onChanged: (() => void) | undefined;
   private held = new SizedMap<HeldToken>(bytesOfHeld);
   private tokenCount = 0;
-  private changes = 0;
   private lastRevision = 0;
 
   constructor(private readonly currentRevision: () => number = () => 0) {}
@@ -27,11 +26,6 @@ export class TokenTable implements StatePart<TokenTableRecord> {
   /** The revision of the last change, or of the snapshot that was loaded since. No command may use this. */
   get changedAt(): number {
     return this.lastRevision;
-  }
-
-  /** Changes whenever the table does. It is local: it says nothing about another server, or after a restart. */
-  get version(): number {
-    return this.changes;
   }
 
   /** The number of tokens, without the revoked ones. */
@@ -130,7 +124,6 @@ export class TokenTable implements StatePart<TokenTableRecord> {
   }
 
   private noteChange(): void {
-    this.changes += 1;
     this.lastRevision = this.currentRevision();
     this.onChanged?.();
   }

@@ -81,14 +81,14 @@ describe('the table of tokens', () => {
     const chunks = source.snapshot(100);
     apply(source, revoke('a'));
     const state = stateAfter(add(token('replaced')));
-    const seen = [state.tokens.version];
-    state.tokens.onChanged = () => seen.push(state.tokens.version);
+    let changes = 0;
+    state.tokens.onChanged = () => (changes += 1);
     install(state, chunks);
     expect([...state.tokens.values(), ...state.tokens.revokedDigests()]).to.deep.equal([
       token('a'),
       digestOfToken('b'),
     ]);
-    expect(new Set(seen).size).to.equal(2);
+    expect(changes).to.equal(1);
   });
 
   it('stays while the state is dropped for a snapshot', () => {
