@@ -15,6 +15,12 @@ const { Script } = require('node:vm');
 const isKeyCommand = /^kv (?:get|set|put|append|list|delete)$/.test(process.argv.slice(2, 4).join(' '));
 const bundle = fileURLToPath(new URL(isKeyCommand ? 'keys.bundle' : 'program.bundle', import.meta.url));
 
+/** Loading these takes a tenth of a key command's time, and most such commands use none of them. */
+function requireLazily(name) {
+  if (!/^node:(?:tls|crypto|child_process)$/.test(name)) return require(name);
+  return new Proxy({}, { get: (_empty, member) => require(name)[member] });
+}
+
 function compiledByTheBuild() {
   try {
     return readFileSync(`${bundle}.cache`);
@@ -35,7 +41,7 @@ const script = new Script(readFileSync(filename, 'latin1'), {
   cachedData: compiledByTheBuild(),
 });
 const module = { exports: {} };
-script.runInThisContext()(require, module, import.meta.url);
+script.runInThisContext()(isKeyCommand ? requireLazily : require, module, import.meta.url);
 
 export const { runProgram, runCommand, embedServer } = module.exports;
 
