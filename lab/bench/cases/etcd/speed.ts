@@ -61,8 +61,7 @@ class Load {
 
   /** Node.js runs code slowly until it has been called a few thousand times. */
   async warmUp(contender: Contender, keys: number, seconds: number): Promise<void> {
-    const { program } = await this.start(contender, ['-fill', keys], ['mixed', 64, seconds]);
-    await program.output();
+    await this.start(contender, await serversOf(contender), ['-fill', keys], ['mixed', 64, seconds]).output();
   }
 
   async measure(
@@ -72,43 +71,57 @@ class Load {
   ): Promise<Figures> {
     writeFileSync(this.valueFile, value);
     const flags = ['-value', this.valueFile, '-cold', isCold ? COLD_CALLS : 0];
-    const { program, servers } = await this.start(contender, flags, [call, clients, seconds]);
-    if (isCold) return JSON.parse(await program.output()) as Figures;
+    const servers = await serversOf(contender);
+    const start = (): Program => this.start(contender, servers, flags, [call, clients, seconds]);
+    if (isCold) return JSON.parse(await start().output()) as Figures;
+    // A scrape costs as much as a hundred calls, so none falls into the measurement.
+    const requestsBefore = await countRequests(servers, contender);
+    const program = start();
     await program.firstLine(LONG_TIMEOUT_MS);
-    const [before] = await Promise.all([costsOf(servers, contender), sleep(seconds * 1000)]);
-    const after = await costsOf(servers, contender);
-    const measured = JSON.parse(await program.output()) as Figures;
-    const perCall = (cost: keyof Costs): number =>
-      (after[cost] - before[cost]) / (measured.perSecond * seconds);
+    const before = usageOf(servers);
+    await sleep(seconds * 1000);
+    const after = usageOf(servers);
+    const { allCalls, ...measured } = JSON.parse(await program.output()) as Figures & { allCalls: number };
+    const calls = measured.perSecond * seconds;
     return {
       ...measured,
-      cpuMicros: perCall('cpuMicros'),
-      writes: perCall('writes'),
-      requests: perCall('requests'),
+      cpuMicros: (after.cpuMicros - before.cpuMicros) / calls,
+      writes: (after.writes - before.writes) / calls,
+      requests: ((await countRequests(servers, contender)) - requestsBefore) / allCalls,
     };
   }
 
-  private async start(
-    { system, tls }: Contender,
+  private start(
+    { tls }: Contender,
+    servers: readonly SystemServer[],
     flags: readonly (string | number)[],
     args: readonly (string | number)[],
-  ): Promise<{ program: Program; servers: SystemServer[] }> {
-    const { leader, followers } = await system.roles();
-    const servers = [leader, ...followers];
-    const endpoints = (this.callsOnlyLeader ? [leader] : servers).map(({ host, port }) => `${host}:${port}`);
+  ): Program {
+    const endpoints = (this.callsOnlyLeader ? servers.slice(0, 1) : servers).map(
+      ({ host, port }) => `${host}:${port}`,
+    );
     const login =
       tls === undefined
         ? []
         : ['-ca', join(tls.folder, 'ca.crt'), '-cert', tls.client.cert, '-key', tls.client.key];
     const command = [this.executable, ...login, ...flags, endpoints.join(','), ...args];
-    return { program: new Program(command.map(String)), servers };
+    return new Program(command.map(String));
   }
 }
 
-async function costsOf(servers: readonly SystemServer[], { role }: Contender): Promise<Costs> {
+/** The leader comes first. */
+async function serversOf({ system }: Contender): Promise<SystemServer[]> {
+  const { leader, followers } = await system.roles();
+  return [leader, ...followers];
+}
+
+async function countRequests(servers: readonly SystemServer[], { role }: Contender): Promise<number> {
+  return role === 'counterpart' ? Number.NaN : sum(await Promise.all(servers.map(countPeerRequests)));
+}
+
+function usageOf(servers: readonly SystemServer[]): Omit<Costs, 'requests'> {
   return {
     cpuMicros: sum(servers.map(({ pid }) => cpuMicros(pid))),
     writes: sum(servers.map(({ pid }) => writeCalls(pid))),
-    requests: role === 'counterpart' ? Number.NaN : sum(await Promise.all(servers.map(countPeerRequests))),
   };
 }

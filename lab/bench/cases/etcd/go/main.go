@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
@@ -40,6 +41,9 @@ var (
 	cert  = flag.String("cert", "", "the certificate with which the clients log in")
 	key   = flag.String("key", "", "the key of that certificate")
 )
+
+// allCalls includes the calls of the warm-up.
+var allCalls int64
 
 func check(err error) {
 	if err != nil {
@@ -120,6 +124,7 @@ func measure(steps []func(), duration time.Duration) ([]float64, time.Duration) 
 			for !isDone(len(own)) {
 				began := time.Now()
 				step()
+				atomic.AddInt64(&allCalls, 1)
 				if time.Now().After(from) {
 					own = append(own, time.Since(began).Seconds()*1000)
 				}
@@ -156,6 +161,7 @@ func main() {
 	latencies, took := measure(steps, must(time.ParseDuration(flag.Arg(3)+"s")))
 	check(json.NewEncoder(os.Stdout).Encode(map[string]float64{
 		"perSecond": float64(len(latencies)) / took.Seconds(),
+		"allCalls":  float64(allCalls),
 		"p50Ms":     latencies[len(latencies)/2],
 		"p99Ms":     latencies[len(latencies)*99/100],
 	}))
