@@ -2,6 +2,10 @@
 
 const CRC_POLYNOMIAL = 0xedb88320;
 
+export function isByteString(text: string): boolean {
+  return !/[^\0-\xff]/.test(text);
+}
+
 export function copyBytes(bytes: string): string {
   return bytes;
 }

@@ -26,7 +26,7 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import type { BlockReport } from '../blocks/removalCheck.js';
 import { reasonOf } from '../../health/sampleAnswers.js';
-import { base64OfParts } from './binaryRequests.js';
+import { base64OfParts } from './frames.js';
 import { confirmationHeaders } from './confirmationHeader.js';
 import {
   LinkCutError,

@@ -10,11 +10,11 @@ import {
   type PrebuiltXml,
   type XmlRpcClient,
 } from '../../wire/xmlrpc/index.js';
+import { encodeRequest } from './frames.js';
 import { decodeResponse } from './messageCodec.js';
-import { messageXml } from './messageXml.js';
 import { LinkSpeed, type SendOutcome } from '../../driver/transport.js';
 
-/** The method that carries each kind of request; its only parameter is the message as JSON. */
+/** The method that carries each kind of request; its only parameter is the message. */
 export const methodOfRequest = {
   preVote: 'surfstore.requestVote',
   requestVote: 'surfstore.requestVote',
@@ -78,7 +78,7 @@ export class RaftLink {
     onLate: (response: ResponseMessage) => void,
   ): () => void {
     const isAppend = request.type === 'appendEntries';
-    const xml = messageXml(request);
+    const xml = encodeRequest(request);
     const message = (isAppend ? this.encodingAppend?.then(() => xml) : undefined) ?? xml;
     if (!(message instanceof Promise)) return this.post(request, message, timeoutMs, done, onLate);
     let isGivenUp = false;

@@ -4,8 +4,8 @@ import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { FAULT_CODES, XmlRpcFault, type Connection } from '../../wire/xmlrpc/index.js';
-import { decodeBinaryRequest } from './binaryRequests.js';
-import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from './messageCodec.js';
+import { decodeFrame } from './frames.js';
+import { decodeRequest, encodeMessage, MessageError, parseLongFields, requestOf } from './messageCodec.js';
 import type { PeerNetwork } from './peerNetwork.js';
 import { PeerWatch } from './peerWatch.js';
 import { wrongAddressText } from './recipient.js';
@@ -51,7 +51,7 @@ export class RaftReceiver {
 
 /**
  * Decodes a peer's request, and encodes the handler's response.
- * @param text a request as JSON, or the bytes of one that has attachments
+ * @param text a request as JSON, or as a frame
  * @param heard called with the request before it is passed to the handler; may refuse it by throwing
  * @param state decodes long commands in advance, so that applying them later blocks the event loop only briefly
  * @returns the response as JSON. Rejects with fault -32602 if the text is not a request, with -32600 if the handler has
@@ -83,9 +83,10 @@ interface CommandDecoder {
 }
 
 function* readLong(text: string | Buffer, state?: CommandDecoder): Sliced<RequestMessage> {
-  const request = typeof text === 'string' ? yield* decodeLongRequest(text) : decodeBinaryRequest(text);
+  const request =
+    typeof text === 'string' ? requestOf(yield* parseLongFields(text)) : yield* decodeFrame(text);
   if (request.type === 'appendEntries' && state !== undefined)
     for (const { index, command } of request.entries)
-      if (index > state.lastApplied) yield* state.decodeAhead(command);
+      if (command.length > SLICE_CHARS && index > state.lastApplied) yield* state.decodeAhead(command);
   return request;
 }

@@ -4,14 +4,16 @@ import { expiredBeforeAsking } from '../../driver/leaderRouter.js';
 import type { Urgency } from '../../driver/urgency.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
+import { hasAttachments } from '../../util/bytes/attachments.js';
 import { BinaryValue } from '../../util/bytes/binaryValue.js';
 import { writeUnlessEscaped } from '../../util/slices/packedJson.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
-import { authorIn, type AuthorText, withAuthor } from '../stateMachine/entry/author.js';
+import { type AuthorText, bodyOf, withAuthor } from '../stateMachine/entry/author.js';
 import { definitionOf, type Command } from '../stateMachine/commandTable.js';
-import { attachValues, decodeLongCommand, packCommand } from '../stateMachine/entry/forms.js';
-import { commandOf, urgencyOf } from '../stateMachine/entry/encode.js';
+import { attachValues, decodeLongCommand, isPacked, packCommand } from '../stateMachine/entry/forms.js';
+import { urgencyOf } from '../stateMachine/entry/encode.js';
+import { typeOf } from '../stateMachine/entry/head.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkKey, checkValue } from '../../protocol/keyInput.js';
@@ -73,52 +75,33 @@ export class Proposals {
   }
 
   /**
-   * Validates a command that another server has forwarded, and re-encodes it without unknown properties.
+   * Validates a command that another server has encoded and forwarded. It enters the log as it is.
    * @throws InputError
    */
   forwarded(text: string, caller: Caller = NEVER_HANGS_UP): Proposal | Promise<Proposal> {
-    return runJob(caller, this.encodeAnew(text));
+    return runJob(caller, this.check(text));
   }
 
   private *encode(command: Command, author: AuthorText | undefined): Sliced<string> {
-    const room = this.bodyBytesMax - ENVELOPE_BYTES;
-    const attached = attachValues(command);
+    yield* this.checkNames(command);
+    let text = attachValues(command);
     // At the limit the other forms decide, because they may be a little shorter.
-    if (attached !== undefined && attached.length <= Math.min(room, ATTACHED_BYTES_MAX)) {
-      yield* this.state.decodeAhead(attached);
-      return withAuthor(attached, author);
+    if (text === undefined || !this.fitsAttached(text)) {
+      const plain = yield* writeUnlessEscaped(command);
+      const bytes = plain === undefined ? Infinity : yield* this.measurePlain(plain);
+      text = plain !== undefined && bytes <= this.room ? plain : yield* packCommand(command);
+      if (text !== plain) this.requireRoom(Math.min(bytes, measurePacked(text, command)), text);
     }
-    const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
-    const plain = yield* writeUnlessEscaped(command);
-    if (plain !== undefined && plain.length <= SLICE_CHARS && plain.length * GROWTH_MAX <= room) {
-      check?.(plain);
-      return withAuthor(plain, author);
-    }
-    if (check !== undefined)
-      for (const part of plain === undefined ? jsonPieces(command) : partsOfText(plain)) {
-        check(part);
-        yield;
-      }
-    let text = plain;
-    let bytes = plain === undefined ? Infinity : yield* measureOnTheWire(plain);
-    if (text === undefined || bytes > room) {
-      text = yield* packCommand(command);
-      // Base64 does not count, so that the limit is the same whatever the bytes are.
-      bytes = Math.min(bytes, Math.ceil(text.length * BYTES_PER_BASE64_CHAR) - countBase64Excess(command));
-      // No peer accepts more, whatever its flags are.
-      if (text.length > BODY_BYTES_LIMIT - ENVELOPE_BYTES) bytes = text.length;
-    }
-    if (bytes > room)
-      throw new TooLargeError(`the command takes ${bytes} bytes in the log; at most ${room} are allowed`);
     text = withAuthor(text, author);
-    yield* this.state.decodeAhead(text);
+    if (text.length > SLICE_CHARS) yield* this.state.decodeAhead(text);
     return text;
   }
 
-  private *encodeAnew(text: string): Sliced<Proposal> {
+  private *check(text: string): Sliced<Proposal> {
     const command = yield* decodeLongCommand(text);
     const input = command && definitionOf(command).forwarded?.(command);
-    if (command === undefined || input === undefined)
+    // The level gate and the limits read the type from the beginning of the text.
+    if (command === undefined || input === undefined || typeOf(text) !== command.type)
       throw new InputError('command is not a command of the key/value service');
     input.keys.forEach(checkKey);
     if (command.request !== undefined) checkClientId(command.request.clientId);
@@ -128,17 +111,55 @@ export class Proposals {
       checkFileName('filename', input.file.name);
       yield* checkHashList(input.file.hashList);
     }
-    return { text: yield* this.encode(commandOf(command), authorIn(text)), urgency: urgencyOf(command) };
+    yield* this.checkNames(command);
+    const counted = bodyOf(text);
+    if (hasAttachments(text)) this.requireRoom(counted.length + 1, text);
+    else if (isPacked(text)) this.requireRoom(measurePacked(`${counted}}`, command), counted);
+    else this.requireRoom((yield* this.measurePlain(counted)) + 1, counted);
+    if (text.length > SLICE_CHARS) yield* this.state.decodeAhead(text, command);
+    return { text, urgency: urgencyOf(command) };
+  }
+
+  private get room(): number {
+    return this.bodyBytesMax - ENVELOPE_BYTES;
+  }
+
+  private fitsAttached({ length }: string): boolean {
+    return length <= Math.min(this.room, ATTACHED_BYTES_MAX);
+  }
+
+  private requireRoom(measuredBytes: number, { length }: string): void {
+    // No peer accepts more, whatever its flags are.
+    const bytes = length > BODY_BYTES_LIMIT - ENVELOPE_BYTES ? length : measuredBytes;
+    if (bytes > this.room)
+      throw new TooLargeError(
+        `the command takes ${bytes} bytes in the log; at most ${this.room} are allowed`,
+      );
+  }
+
+  private *checkNames(command: Command): Sliced<void> {
+    if (this.names !== 'bmp' || command.type !== 'updateFile') return;
+    for (const part of jsonPieces(command)) {
+      refuseBeyondBmp(part);
+      if (part.length > SLICE_CHARS / 4) yield;
+    }
+  }
+
+  /** Exact only for a text that may not fit. */
+  private *measurePlain(text: string): Sliced<number> {
+    if (text.length * GROWTH_MAX <= this.room) return text.length;
+    let bytes = QUOTES_BYTES;
+    for (const part of partsOfText(text)) {
+      bytes += bytesOnTheWire(part) - QUOTES_BYTES;
+      yield;
+    }
+    return bytes;
   }
 }
 
-function* measureOnTheWire(text: string): Sliced<number> {
-  let bytes = QUOTES_BYTES;
-  for (const part of partsOfText(text)) {
-    bytes += bytesOnTheWire(part) - QUOTES_BYTES;
-    yield;
-  }
-  return bytes;
+/** Base64 does not count, so that the limit is the same whatever the bytes are. */
+function measurePacked({ length }: string, command: Command): number {
+  return Math.ceil(length * BYTES_PER_BASE64_CHAR) - countBase64Excess(command);
 }
 
 /** By how much the binary values of a transaction are longer than the bytes that they stand for. */

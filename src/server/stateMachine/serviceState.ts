@@ -16,7 +16,7 @@ import type { NameSpace } from '../../protocol/records.js';
 import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
 import { isSlowToDecode } from './entry/forms.js';
-import { definitionOf } from './commandTable.js';
+import { type Command, definitionOf } from './commandTable.js';
 import { isNewerCommand } from './entry/head.js';
 import { DecodedCommands } from './entry/decodedCommands.js';
 import { hasFeature } from './features.js';
@@ -124,13 +124,16 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.level.has('authors') && (this.files.history.isKept || this.keys.history.isKept);
   }
 
-  /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
-  decodeAhead(text: string): Sliced<void> {
+  /**
+   * Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state.
+   * @param parsed the result of `decodeLongCommand`, if the caller has it
+   */
+  decodeAhead(text: string, parsed?: Command): Sliced<void> {
     if (isSlowToDecode(text)) {
       this.limitDecoded(this.decodedCharsMax);
       this.decodedChars += text.length;
     } else if (text.length > SLICE_CHARS) return this.decoded.fingerprintAhead(text, this.sessions);
-    return this.decoded.decodeAhead(text, this.applied);
+    return this.decoded.decodeAhead(text, this.applied, parsed);
   }
 
   /** Forgets what {@link decodeAhead} has cached whenever it exceeds this length. Changes no state. */

@@ -10,10 +10,9 @@ function kindOfLevel(level: number): string {
 
 const LEVEL_KINDS: readonly unknown[] = Array.from({ length: LEVEL }, (_, below) => kindOfLevel(below + 1));
 
-/** The wire form of an entry. */
-export function sentEntry(entry: Entry): Omit<Entry, 'kind'> & { readonly kind: string } {
-  const level = levelIn(entry.command);
-  return level === 0 ? entry : { ...entry, kind: kindOfLevel(level) };
+export function kindOnTheWire({ kind, command }: Entry): string {
+  const level = levelIn(command);
+  return level === 0 ? kind : kindOfLevel(level);
 }
 
 /** The kind under which a received entry is stored. The caller validates it. */

@@ -4,7 +4,7 @@
 //
 // The text is not JSON, but it begins and ends like a command, for the code that looks only at the type or the author.
 // The checksum covers the attached bytes, then the type, the table and the head.
-import { type ByteString, computeChecksum, decodeUtf8, encodeUtf8 } from './byteStrings.js';
+import { type ByteString, computeChecksum, decodeUtf8, encodeUtf8, isByteString } from './byteStrings.js';
 
 const OPENING = /^\{"type":"(\w+)","attached":"([\da-f]{8})/;
 const CLOSING = '"}';
@@ -26,7 +26,7 @@ interface Detached {
 
 /** Whether the text has this form, and is therefore stored and sent as Latin-1. Takes constant time if so. */
 export function hasAttachments(text: string): boolean {
-  return OPENING.test(text) && !/[^\0-\xff]/.test(text);
+  return OPENING.test(text) && isByteString(text);
 }
 
 export function attach(type: string, head: string, attachments: readonly Attachment[]): ByteString {

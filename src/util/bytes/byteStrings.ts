@@ -18,11 +18,17 @@ function borrow(text: string, encoding: BufferEncoding = 'latin1', bytesMax = te
   return scratch.subarray(0, scratch.write(text, encoding));
 }
 
-export function toByteString(buffer: Buffer): ByteString {
-  if (buffer.length <= PART_BYTES) return buffer.toString('latin1');
+/** Takes constant time for a string that V8 stores in one byte per character. */
+export function isByteString(text: string): boolean {
+  return !/[^\0-\xff]/.test(text);
+}
+
+export function toByteString(buffer: Buffer, from = 0, to = buffer.length): ByteString {
+  const end = Math.min(to, buffer.length);
+  if (end - from <= PART_BYTES) return buffer.toString('latin1', from, end);
   const parts: string[] = [];
-  for (let at = 0; at < buffer.length; at += PART_BYTES)
-    parts.push(buffer.toString('latin1', at, at + PART_BYTES));
+  for (let at = from; at < end; at += PART_BYTES)
+    parts.push(buffer.toString('latin1', at, Math.min(end, at + PART_BYTES)));
   return parts.join('');
 }
 

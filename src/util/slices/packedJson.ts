@@ -20,6 +20,7 @@ const PACKED_BACKSLASH = 0xc1;
 const PACKED_SURROGATE = 0xf8;
 const FIRST_SURROGATE = 0xd800;
 const ESCAPE_CHARS = 6;
+const NEAR_CHARS = 24;
 const HEX_DIGITS = '0123456789abcdef';
 
 /** The packed byte of each escape of two characters, by its second character. */
@@ -63,8 +64,10 @@ function countEscapeChars(json: string): number {
     const length = json.charCodeAt(at + 1) === SMALL_U ? ESCAPE_CHARS : 2;
     chars += length - 1;
     at += length;
-    // A search costs far more than this test, and binary data has long runs of escapes.
-    if (json.charCodeAt(at) !== BACKSLASH) at = json.indexOf('\\', at);
+    // A search costs as much as reading many characters, and escapes come in runs.
+    const near = Math.min(json.length, at + NEAR_CHARS);
+    while (at < near && json.charCodeAt(at) !== BACKSLASH) at += 1;
+    if (at >= near) at = json.indexOf('\\', at);
   }
   return chars;
 }

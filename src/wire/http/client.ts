@@ -10,7 +10,7 @@ import { lookupOptions } from '../net/lookup.js';
 import { connectSecurely, handshakeRefusalOf } from '../net/tlsClient.js';
 import { ResponseReader, type HttpResponse, type ResponsePart } from './message.js';
 
-/** A request up to this size is copied into one buffer, which costs less than several writes. */
+/** A text up to this size is joined with its head, which costs less than several writes. */
 const ONE_WRITE_BYTES_MAX = 64 * 1024;
 
 /** The idle time after which the operating system starts to send TCP keep-alive probes. */
@@ -69,8 +69,8 @@ export interface HttpRequest extends Endpoint {
   readonly method?: 'GET' | 'POST' | 'PUT';
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** In pieces, which must not change until the request is done. */
-  readonly body: readonly Buffer[];
+  /** In pieces, which must not change until the request is done. Text is sent as UTF-8. */
+  readonly body: readonly (string | Uint8Array)[];
   /** The size limit of the response body, by status. */
   readonly bodyBytesMax: (status: number) => number;
   /** How long the whole request may take. @default unlimited */
@@ -585,7 +585,7 @@ class Connection {
     return next;
   }
 
-  send(exchange: Exchange, head: string, body: readonly Buffer[]): void {
+  send(exchange: Exchange, head: string, body: HttpRequest['body']): void {
     if (this.exchange === null) this.exchange = exchange;
     else this.pipelined.push(exchange);
     this.socket.ref();
@@ -625,17 +625,21 @@ class Connection {
     return exchange;
   }
 
-  private writeRequest(head: string, body: readonly Buffer[]): void {
+  private writeRequest(head: string, body: HttpRequest['body']): void {
     const { socket } = this;
     let length = 0;
-    for (const piece of body) length += piece.length;
-    const first = Buffer.from(`${head}Content-Length: ${length}\r\n\r\n`, 'latin1');
-    if (length <= ONE_WRITE_BYTES_MAX) {
-      socket.write(Buffer.concat([first, ...body], first.length + length));
+    for (const piece of body) length += Buffer.byteLength(piece);
+    const wholeHead = `${head}Content-Length: ${length}\r\n\r\n`;
+    const [first = ''] = body;
+    if (body.length <= 1 && typeof first === 'string' && length <= ONE_WRITE_BYTES_MAX) {
+      // As many bytes as characters: it is ASCII, which costs less to write as Latin-1.
+      socket.write(wholeHead + first, length === first.length ? 'latin1' : 'utf8');
       return;
     }
     socket.cork();
-    for (const piece of [first, ...body]) socket.write(piece);
+    socket.write(wholeHead);
+    // Progress is counted in bytes, and a socket counts the characters of a text.
+    for (const piece of body) socket.write(typeof piece === 'string' ? Buffer.from(piece) : piece);
     socket.uncork();
   }
 

@@ -135,8 +135,7 @@ export interface RequestHead {
 }
 
 const END_OF_HEAD = Buffer.from('\r\n\r\n');
-const END_OF_LINE = Buffer.from('\r\n');
-const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/[\x21-\x7e]*) HTTP\/1\.1$/;
+const REQUEST_LINE = /^(GET|POST|PUT|DELETE) (\/[\x21-\x7e]*) HTTP\/1\.1\r\n/;
 const NAME = /^[A-Za-z0-9-]+$/;
 const VALUE = /^[\t\x20-\x7e]*$/;
 const LENGTH = /^\d{1,9}$/;
@@ -177,11 +176,12 @@ export function readHead(bytes: Buffer): RequestHead | 'unusual' | null {
   const end = bytes.indexOf(END_OF_HEAD);
   if (end < 0) return bytes.length > HEAD_BYTES_MAX || hasBareLineFeed(bytes) ? 'unusual' : null;
   if (end > HEAD_BYTES_MAX) return 'unusual';
-  const lineEnd = bytes.indexOf(END_OF_LINE);
-  const [, method, url] = REQUEST_LINE.exec(bytes.toString('latin1', 0, lineEnd)) ?? [];
-  if (method === undefined || url === undefined) return 'unusual';
-  const headers =
-    lineEnd === end ? null : usualHeaders.of(bytes.toString('latin1', lineEnd + END_OF_LINE.length, end));
+  const text = bytes.toString('latin1', 0, end);
+  const line = REQUEST_LINE.exec(text);
+  const method = line?.[1];
+  const url = line?.[2];
+  if (line === null || method === undefined || url === undefined) return 'unusual';
+  const headers = usualHeaders.of(text.slice(line[0].length));
   const length = headers?.['content-length'] ?? (method === 'GET' || method === 'DELETE' ? '0' : '');
   if (headers?.host === undefined || !LENGTH.test(length)) return 'unusual';
   return { method, url, headers, bodyFrom: end + END_OF_HEAD.length, bodyBytes: Number(length) };

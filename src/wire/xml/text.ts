@@ -188,6 +188,14 @@ export function carriedByXml(json: string): string {
   return json.replace(NONCHARACTERS, (character) => `\\u${character.charCodeAt(0).toString(16)}`);
 }
 
+/** Reverses {@link carriedByXml} for the output of `JSON.stringify`, which has no such escapes of its own. */
+export function withoutXmlEscapes(json: string): string {
+  if (!json.includes('\\ufff')) return json;
+  return json.replace(/\\(?:\\|ufff[ef])/g, (escape) =>
+    escape.length === 2 ? escape : (JSON.parse(`"${escape}"`) as string),
+  );
+}
+
 /** {@link bytesOnTheWire} of each ASCII character. */
 const ASCII_BYTES = Uint8Array.from(
   { length: 0x80 },

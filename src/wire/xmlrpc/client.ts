@@ -6,7 +6,8 @@ import type { HttpResponse } from '../http/message.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
 import { SlotMap } from '../../util/slotMap.js';
 import type { Credentials } from '../net/credentials.js';
-import { decodeBody, readStringResponse } from './encoding.js';
+import { decodeBody } from './encoding.js';
+import { readStringResponse } from './envelopes.js';
 import { parseMethodResponse, type ParserLimits } from './parser.js';
 import { methodCallBody } from './writer.js';
 import type { ParsedValue, XmlRpcValue } from './types.js';
@@ -20,6 +21,8 @@ import type { ParsedValue, XmlRpcValue } from './types.js';
 export class XmlRpcTransportError extends HttpError {
   override readonly name = 'XmlRpcTransportError';
 }
+
+const XML_HEADERS = { 'Content-Type': 'text/xml', Accept: 'text/xml' };
 
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -173,7 +176,8 @@ export class XmlRpcClient {
         isTls,
         isPlain,
         path,
-        headers: { ...headers, ...added, 'Content-Type': 'text/xml', Accept: 'text/xml' },
+        // Several times as fast as a spread that is followed by further members.
+        headers: Object.assign({}, headers, added, XML_HEADERS),
         body: methodCallBody(methodName, params),
         bodyBytesMax: (status) => (status === 200 ? bodyBytesMax : ERROR_PAGE_BYTES_MAX),
         timeoutMs,

@@ -1,8 +1,6 @@
 import { isAscii, isUtf8 } from 'node:buffer';
 import { textOfUtf8 } from '../http/utf8.js';
 import { completed, type Sliced } from '../../util/slices/sliced.js';
-import type { MethodCall } from './parser.js';
-import { expandReferences, indexOfForbidden } from '../xml/text.js';
 import { FAULT_CODES, XmlRpcParseError } from './types.js';
 
 type Encoding = 'utf-8' | 'us-ascii' | 'iso-8859-1';
@@ -96,63 +94,4 @@ function decodeAscii(bytes: Buffer): string {
     );
   }
   return bytes.toString('latin1');
-}
-
-/*
- * A fast path for the calls and responses that servers exchange by the thousand, which consist of a single string. The
- * serializer always writes the same bytes around that string, so such a document is recognized by its prefix and
- * suffix, without parsing. A document that differs in any byte, or whose string has a character that XML forbids, goes
- * to the parser.
- */
-
-const CALL_OPENING = '<?xml version="1.0"?><methodCall><methodName>';
-const CALL_MIDDLE = '</methodName><params><param><value><string>';
-const CALL_CLOSING = '</string></value></param></params></methodCall>';
-const RESPONSE_OPENING = '<?xml version="1.0"?><methodResponse><params><param><value><string>';
-const RESPONSE_CLOSING = '</string></value></param></params></methodResponse>';
-/** The content types that our own client and server write. */
-const CALL_TYPE = 'text/xml';
-const RESPONSE_TYPE = 'text/xml; charset=utf-8';
-/** The longest method name that the shortcut recognizes. */
-const NAME_LENGTH_MAX = 100;
-
-/** The end of the string, a line end that the parser normalizes, or a character that may stand for invalid UTF-8. */
-const UNUSUAL = /[<\r\ufffd]|\]\]>/;
-const NAME = /^[A-Za-z0-9_.:/]+$/;
-
-/** The call of a method with one string; null when it may be anything else. */
-export function readStringCall(body: Buffer, contentType: string | undefined): MethodCall | null {
-  if (contentType !== CALL_TYPE || !body.subarray(0, CALL_OPENING.length).equals(opening)) return null;
-  const head = body.toString(
-    'latin1',
-    CALL_OPENING.length,
-    CALL_OPENING.length + NAME_LENGTH_MAX + CALL_MIDDLE.length,
-  );
-  const nameLength = head.indexOf(CALL_MIDDLE);
-  const methodName = head.slice(0, Math.max(nameLength, 0));
-  if (!NAME.test(methodName)) return null;
-  const from = CALL_OPENING.length + nameLength + CALL_MIDDLE.length;
-  const text = textBetween(body, from, callClosing);
-  return text === null ? null : { methodName, params: [text] };
-}
-
-/** The string that a method returned; null when the response may be anything else. */
-export function readStringResponse(body: Buffer, contentType: string | undefined): string | null {
-  if (contentType !== RESPONSE_TYPE) return null;
-  if (!body.subarray(0, RESPONSE_OPENING.length).equals(responseOpening)) return null;
-  return textBetween(body, RESPONSE_OPENING.length, responseClosing);
-}
-
-const opening = Buffer.from(CALL_OPENING);
-const callClosing = Buffer.from(CALL_CLOSING);
-const responseOpening = Buffer.from(RESPONSE_OPENING);
-const responseClosing = Buffer.from(RESPONSE_CLOSING);
-
-function textBetween(body: Buffer, from: number, closing: Buffer): string | null {
-  const to = body.length - closing.length;
-  if (to < from || !body.subarray(to).equals(closing)) return null;
-  const text = body.toString('utf8', from, to);
-  if (UNUSUAL.test(text) || indexOfForbidden(text) !== -1) return null;
-  const plain = expandReferences(text, 0, text.length);
-  return typeof plain === 'string' ? plain : null;
 }

@@ -3,9 +3,9 @@ import { bytesOf } from '../http/body.js';
 import type { ClientCall } from '../http/clientCall.js';
 import type { HttpCall } from '../http/httpCall.js';
 import { WHOLE_REPLIES_SHARE } from '../replyMemory.js';
-import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
-import { readBase64Call } from './base64Call.js';
-import { decodeLongBody, readStringCall } from './encoding.js';
+import type { Sliced } from '../../util/slices/sliced.js';
+import { decodeLongBody } from './encoding.js';
+import { readBase64Call, readStringCall } from './envelopes.js';
 import {
   FAULT_CODES,
   PrebuiltXml,
@@ -91,11 +91,9 @@ function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void 
   let methodCall: MethodCall | Promise<MethodCall>;
   try {
     const contentType = call.request.headers['content-type'];
-    const isUsual = options.limits === undefined && body.length <= SLICE_CHARS;
-    methodCall =
-      (isUsual ? readStringCall(body, contentType) : null) ??
-      (options.limits === undefined ? readBase64Call(body, contentType) : null) ??
-      call.ticket.run(callIn(body, contentType, options.limits));
+    const { limits } = options;
+    const known = limits ? null : (readBase64Call(body, contentType) ?? readStringCall(body, contentType));
+    methodCall = known ?? call.ticket.run(callIn(body, contentType, limits));
   } catch (error) {
     refuse(error);
     return;

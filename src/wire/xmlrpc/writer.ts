@@ -16,24 +16,25 @@ const RESPONSE_CLOSING = '</param></params></methodResponse>';
 
 /** A `<methodCall>`. */
 export function serializeMethodCall(name: string, params: readonly XmlRpcValue[]): string {
-  return Buffer.concat(methodCallBody(name, params)).toString();
+  return joined(methodCallBody(name, params));
 }
 
-/** The bytes of {@link serializeMethodCall}, in pieces; those of prebuilt values are shared and not copied. */
-export function methodCallBody(name: string, params: readonly XmlRpcValue[]): Buffer[] {
-  const body: Buffer[] = [];
+/** {@link serializeMethodCall} in pieces. The bytes of prebuilt values are shared, and not copied. */
+export function methodCallBody(name: string, params: readonly XmlRpcValue[]): (string | Uint8Array)[] {
+  const body: (string | Uint8Array)[] = [];
   let text = `${HEADER}<methodCall><methodName>${escapeText(name)}</methodName><params>`;
   for (const param of params) {
-    for (const piece of writePieces('<param>', param, '</param>')) {
-      if (typeof piece === 'string') {
-        text += piece;
-        continue;
-      }
-      body.push(Buffer.from(text), Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength));
-      text = '';
-    }
+    const short = shortXml(param);
+    if (short !== null) text += `<param>${short}</param>`;
+    else
+      for (const piece of writePieces('<param>', param, '</param>'))
+        if (typeof piece === 'string') text += piece;
+        else {
+          body.push(text, piece);
+          text = '';
+        }
   }
-  body.push(Buffer.from(`${text}</params></methodCall>`));
+  body.push(`${text}</params></methodCall>`);
   return body;
 }
 
@@ -42,13 +43,25 @@ export function serializeMethodResponse(value: XmlRpcValue): string {
   return shortMethodResponse(value) ?? joined(methodResponsePieces(value));
 }
 
-/** {@link serializeMethodResponse} for a number, a boolean or a short string; null for anything else. */
+/** {@link serializeMethodResponse} for a value that {@link shortXml} writes; null for anything else. */
 export function shortMethodResponse(value: XmlRpcValue): string | null {
-  if (typeof value === 'string' && value.length > PIECE_LENGTH) return null;
-  const scalar = scalarXml(value);
-  return scalar === null || scalar.length > PIECE_LENGTH
-    ? null
-    : RESPONSE_OPENING + scalar + RESPONSE_CLOSING;
+  const short = shortXml(value);
+  return short === null ? null : RESPONSE_OPENING + short + RESPONSE_CLOSING;
+}
+
+/** A scalar, or a table of scalars, that fits into one piece; null for anything else. It needs no generator. */
+function shortXml(value: XmlRpcValue, depth = 0): string | null {
+  let xml: string | null = null;
+  if (Array.isArray(value) && depth < 2) {
+    xml = '<value><array><data>';
+    for (const item of value as readonly XmlRpcValue[]) {
+      const short = xml.length > PIECE_LENGTH ? null : shortXml(item, depth + 1);
+      if (short === null) return null;
+      xml += short;
+    }
+    xml += '</data></array></value>';
+  } else if (typeof value !== 'string' || value.length <= PIECE_LENGTH) xml = scalarXml(value);
+  return xml !== null && xml.length <= PIECE_LENGTH ? xml : null;
 }
 
 /** A `<methodResponse>` that holds a fault. */

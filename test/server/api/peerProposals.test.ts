@@ -35,7 +35,7 @@ describe('api: surfstore.propose', () => {
   }
 
   it('opens a session, and gives its id within a word', async () => {
-    expect(await service.call('propose', ' {"type":"openSession","more":1}', 1)).to.equal(
+    expect(await service.call('propose', encodeOpenSession(), 1)).to.equal(
       `opened:${service.node.status.core.lastIndex}0000000000`,
     );
     expect(lastCommand(service)).to.equal(encodeOpenSession());
@@ -81,11 +81,11 @@ describe('api: surfstore.propose', () => {
 
   it('puts the text into the log as this server would write it, so that a retry here is known by it', async () => {
     const request = { clientId: '\ufffe', sequence: SINGLE };
-    const command = encodeAppend('l\uffff', ['x'], request);
-    expect(await service.call('propose', ` ${carriedByXml(command)}\n`, 1)).to.equal('applied');
+    const command = encodeAppend('l\uffff', ['\\uffff\\\uffff'], request);
+    expect(await service.call('propose', carriedByXml(command), 1)).to.equal('applied');
     expect(lastCommand(service)).to.equal(command);
     expect(await service.node.propose(command).promise).to.equal('applied');
-    expect(service.state.keys.get('l\uffff')).to.deep.equal(['x']);
+    expect(service.state.keys.get('l\uffff')).to.deep.equal(['\\uffff\\\uffff']);
   });
 
   it('applies a forwarded update of a file once, and validates it again', async () => {

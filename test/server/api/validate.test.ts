@@ -159,12 +159,12 @@ describe('api: arguments', () => {
   describe('a command of the key/value service', () => {
     const proposals = new Proposals(new ServiceState(), 100_000);
 
-    it('is kept as this server would write it', () => {
+    it('is kept as it is, if it begins with its type', () => {
       const command = encodePut('a', [1, { b: null }], { clientId: 'me', sequence: 2 });
       expect(proposals.forwarded(command)).to.include({ text: command });
-      const spaced = JSON.stringify(JSON.parse(command), undefined, 2).replace('"me"', '"\\u006de"');
-      expect(spaced).to.not.equal(command);
-      expect(proposals.forwarded(spaced)).to.include({ text: command });
+      const disguised = `{"type":"raiseLevel","level":7,${command.slice(1)}`;
+      for (const text of [` ${command}`, disguised])
+        expect(() => proposals.forwarded(text)).to.throw(InputError, 'not a command');
     });
 
     it('is refused when it is none, of another type too', async () => {

@@ -67,10 +67,10 @@ describe('concurrent appends to one peer', () => {
   });
 
   it('keep their order although a long one is encoded in slices', async () => {
-    send('L'.repeat(2_000_000));
+    send('中'.repeat(2_000_000));
     send('short');
     await until(() => posted.length === 2);
-    expect(posted.map(({ xml }) => xml.includes('short'))).to.deep.equal([false, true]);
+    expect(posted.map(({ xml }) => xml.length < 2_000_000)).to.deep.equal([false, true]);
   });
 
   it('have their whole timeout after the previous one has ended', async () => {

@@ -5,12 +5,7 @@ import * as inBrowser from '../../../lab/playground/byteStrings.js';
 import { processHeap } from '../../../src/process/heap.js';
 import { BACKUP_LEVEL } from '../../../src/server/stateMachine/features.js';
 import { valueOfBytes } from '../../../src/protocol/valueInput.js';
-import {
-  base64OfParts,
-  decodeBinaryRequest,
-  encodeBinaryRequest,
-} from '../../../src/server/peers/binaryRequests.js';
-import { MessageError } from '../../../src/server/peers/messageCodec.js';
+import { base64OfParts } from '../../../src/server/peers/frames.js';
 import { encodeAuthor, withAuthor } from '../../../src/server/stateMachine/entry/author.js';
 import { attachValues, decodeCommand, packCommand } from '../../../src/server/stateMachine/entry/forms.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/entry/encode.js';
@@ -19,7 +14,7 @@ import { SnapshotError } from '../../../src/server/stateMachine/statePart.js';
 import { hasAttachments } from '../../../src/util/bytes/attachments.js';
 import * as native from '../../../src/util/bytes/byteStrings.js';
 import { completed } from '../../../src/util/slices/sliced.js';
-import { readBase64Call } from '../../../src/wire/xmlrpc/base64Call.js';
+import { readBase64Call } from '../../../src/wire/xmlrpc/envelopes.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { readMethodCall } from '../../../src/wire/xmlrpc/parser.js';
 import { anyBytes, anyText } from '../../support/anyValue.js';
@@ -163,24 +158,6 @@ describe(`long values as attachments (seed ${SEED})`, () => {
     }
     expect(measure() - before).to.be.within(30_000_000, 53_000_000);
     expect(state.keys.size).to.equal(41);
-  });
-
-  it('pass between peers, which refuse a request that is cut', () => {
-    const commands = [
-      attachValues(putOf(Buffer.alloc(60_000, 0xfe))),
-      '"\uffff"',
-      attachValues(putOf(Buffer.alloc(1_024))),
-    ];
-    const entries = commands.map((command, at) => ({ term: 1, index: at + 1, kind: 'command', command }));
-    const message = {
-      ...{ type: 'appendEntries', from: 0, to: 1, term: 1, prevLogIndex: 0, prevLogTerm: 0, entries },
-      ...{ leaderCommit: 0, hasQuorum: true, sequence: 1, readRound: 0 },
-    };
-    const body = Buffer.from(serializeMethodCall('surfstore.appendEntries', [encodeBinaryRequest(message)]));
-    const [bytes] = readBase64Call(body, 'text/xml').params as [Buffer];
-    expect(decodeBinaryRequest(bytes)).to.deep.equal(message);
-    for (const length of [0, 50, 1_000, bytes.length - 1])
-      expect(() => decodeBinaryRequest(bytes.subarray(0, length))).to.throw(MessageError);
   });
 
   it('are read from XML by the fast path only as the parser reads them', () => {

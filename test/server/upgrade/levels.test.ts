@@ -1,13 +1,12 @@
 import { expect } from 'chai';
 import { decodeRequest } from '../../../src/server/peers/messageCodec.js';
-import { messageXml } from '../../../src/server/peers/messageXml.js';
+import { encodeRequest } from '../../../src/server/peers/frames.js';
 import type { SendOutcome, Transport } from '../../../src/driver/transport.js';
 import { LEVEL } from '../../../src/protocol/levels.js';
 import type { AppendEntries, RequestMessage, Sender } from '../../../src/raft/types.js';
-import { sentEntry } from '../../../src/server/upgrade/entryKinds.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { messageOf } from '../../../src/util/errors.js';
-import { serializeValue } from '../../../src/wire/xmlrpc/index.js';
+import { parseMethodCall, serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 
 const AFTER_MS = 10_000;
 const SILENCE_MS = 2_000;
@@ -167,8 +166,11 @@ describe('an older release', () => {
         ...{ type: 'appendEntries', from: 0, to: 1, term: 1, prevLogIndex: 0, prevLogTerm: 0 },
         ...{ entries: [entry], leaderCommit: 0, hasQuorum: true, sequence: 1, readRound: 0 },
       };
-      expect(serializeValue(await messageXml(append))).to.include(`"kind":"${kind}"`);
-      expect(decodeRequest(JSON.stringify({ ...append, entries: [sentEntry(entry)] }))).to.deep.equal(append);
+      const [frame] = parseMethodCall(serializeMethodCall('m', [await encodeRequest(append)])).params;
+      expect(Buffer.from(frame as Uint8Array).toString()).to.include(`"kind":"${kind}"`);
+      expect(decodeRequest(JSON.stringify({ ...append, entries: [{ ...entry, kind }] }))).to.deep.equal(
+        append,
+      );
       const later = JSON.stringify({ ...append, entries: [{ ...entry, kind: `level${LEVEL + 1}` }] });
       expect(() => decodeRequest(later)).to.throw('kind of entry is unknown');
     });

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { decodeBody } from '../../../src/wire/xmlrpc/index.js';
 import { parseMethodCall, parseMethodResponse } from '../../../src/wire/xmlrpc/parser.js';
 import { serializeMethodCall, serializeMethodResponse } from '../../../src/wire/xmlrpc/writer.js';
-import { readStringCall, readStringResponse } from '../../../src/wire/xmlrpc/encoding.js';
+import { readStringCall, readStringResponse } from '../../../src/wire/xmlrpc/envelopes.js';
 import { anyText } from '../../support/xmlrpcArbitraries.js';
 
 const CALL = 'text/xml';

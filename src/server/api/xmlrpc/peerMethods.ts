@@ -13,7 +13,7 @@ import type { DashboardCalls } from '../../peers/dashboardCalls.js';
 import type { PeerProbes } from '../../peers/peerProbes.js';
 import { confirmationOf } from '../../peers/confirmationHeader.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
-import { carriedByXml } from '../../../wire/xmlrpc/index.js';
+import { carriedByXml, withoutXmlEscapes } from '../../../wire/xml/text.js';
 
 type PeerReplica = Pick<Replica, 'node' | 'receiver'>;
 
@@ -116,7 +116,7 @@ function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Me
       async ([command, from, tokens], { caller }) => {
         try {
           return await log.proposeForwarded(
-            typeof command === 'string' ? command : toByteString(command),
+            typeof command === 'string' ? withoutXmlEscapes(command) : toByteString(command),
             from,
             caller,
             (propose) => heard(from, propose),

@@ -34,10 +34,10 @@ export class DecodedCommands {
   private plainPrint: { readonly body: string; readonly print: number } | undefined;
 
   /** @param lastApplied the index of the last entry that is applied */
-  *decodeAhead(text: string, lastApplied: number): Sliced<void> {
+  *decodeAhead(text: string, lastApplied: number, parsed?: Command): Sliced<void> {
     if (!isSlowToDecode(text)) return;
     const body = bodyOf(text);
-    const decoded = this.kept.get(body) ?? (yield* decodeInSlices(text));
+    const decoded = this.kept.get(body) ?? (yield* decodeInSlices(text, parsed));
     this.forget(body);
     this.kept.set(body, { ...decoded, keptUntil: lastApplied + KEPT_ENTRIES });
     this.keptChars += body.length;
@@ -93,8 +93,8 @@ export class DecodedCommands {
   }
 }
 
-function* decodeInSlices(text: string): Sliced<DecodedCommand> {
-  const decoded = yield* decodeLongWithPrint(text);
+function* decodeInSlices(text: string, parsed: Command | undefined): Sliced<DecodedCommand> {
+  const decoded = yield* decodeLongWithPrint(text, parsed);
   const { command } = decoded;
   if (command !== undefined) yield* measure(definitionOf(command).longValue?.(command) ?? null);
   return decoded;

@@ -94,8 +94,8 @@ export function decodeWithPrint(text: string): DecodedCommand {
 }
 
 /** {@link decodeWithPrint} for a text that {@link isSlowToDecode}. */
-export function* decodeLongWithPrint(text: string): Sliced<DecodedCommand> {
-  const command = yield* decodeLongCommand(text);
+export function* decodeLongWithPrint(text: string, parsed?: Command): Sliced<DecodedCommand> {
+  const command = parsed ?? (yield* decodeLongCommand(text));
   if (command?.request === undefined) return { command, print: 0 };
   if (isPacked(text)) return { command, print: yield* fingerprintAsPlain(command) };
   const body = bodyOf(text);

@@ -1,7 +1,5 @@
 // What the beginning of an entry's text reveals, so that a long entry need not be decoded.
 import { LEVEL } from '../../../protocol/levels.js';
-import { encodeUtf8 } from '../../../util/bytes/byteStrings.js';
-import { SLICE_CHARS } from '../../../util/slices/sliced.js';
 import { type Command, commandTable, definitionOf } from '../commandTable.js';
 import { decodeCommand, levelOfForm } from './forms.js';
 
@@ -11,22 +9,13 @@ const TYPE = /^\{"type":"(\w+)"/;
 const DELETE_CHARS_MAX = 32_768;
 
 /** Undefined unless the text begins like a command of this version. */
-function typeOf(text: string): Command['type'] | undefined {
+export function typeOf(text: string): Command['type'] | undefined {
   return commandTable.get(TYPE.exec(text)?.[1])?.type;
 }
 
 /** The feature level that the log must have reached before this command may enter it. */
 export function levelNeededBy(text: string): number {
   return Math.max(levelOfForm(text), commandTable.get(typeOf(text))?.needsLevel ?? 0);
-}
-
-/** From this length on, escaping a command's escapes once more takes longer than Base64. */
-const ESCAPED_CHARS_MIN = 256;
-
-/** Whether a command is sent faster as bytes than as JSON. Only ASCII qualifies, because the bytes are read as Latin-1. */
-export function isEscapedAscii(text: string): boolean {
-  if (text.length < ESCAPED_CHARS_MIN || text.length > SLICE_CHARS) return false;
-  return text.includes('\\') && encodeUtf8(text).length === text.length;
 }
 
 /** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
