@@ -47,8 +47,6 @@ const DURATION_MS_MAX = 60 * 60 * 1000;
 
 /** A body is read into one string, and V8's strings are limited to 512 MiB. */
 export const BODY_BYTES_LIMIT = 256 * MIB;
-/** An entry of that size in Base64. A peer's log may hold entries that were accepted under a higher limit than ours. */
-export const PEER_BODY_BYTES_MAX = Math.ceil(BODY_BYTES_LIMIT / 3) * 4;
 
 /**
  * The flags of a server, in the order of `--help`. The command line, `ServerOptions`, the defaults and the checks come

@@ -1,5 +1,5 @@
 import { monkeyProgram } from '../config/builtFiles.js';
-import { PEER_BODY_BYTES_MAX } from '../config/flags.js';
+import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import type { Eviction } from '../wire/grpc/server.js';
 import { budgetsByName, type ServerBudgets } from './admission/budgets.js';
@@ -126,7 +126,8 @@ export async function assembleApis(
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
       bodyBytesMax: (headers) => {
-        if (headers[PEER_HEADER] !== undefined) return PEER_BODY_BYTES_MAX;
+        // A peer's log may hold entries that were accepted under a higher limit.
+        if (headers[PEER_HEADER] !== undefined) return BODY_BYTES_LIMIT;
         return namesRecipient(headers) ? bodyBytesMax * PACKED_GROWTH_MAX : bodyBytesMax;
       },
       requestFault: xmlrpc.requestFault,

@@ -1,4 +1,4 @@
-import { PEER_BODY_BYTES_MAX } from '../../config/flags.js';
+import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { BodyBudget } from '../../util/bodyBudget.js';
@@ -51,7 +51,7 @@ export function createBudgets(
   return {
     arriving: new Budget(() => plan().outside.buffers - queued.used),
     // Peers send no more than their own budgets admit, so this limit is only for callers that pose as peers.
-    arrivingFromPeers: new Budget(PEER_BODY_BYTES_MAX),
+    arrivingFromPeers: new Budget(BODY_BYTES_LIMIT),
     queued,
     bodies: new BodyBudget(() => plan().outside.bodies),
     work: new Budget(Infinity),

@@ -2,9 +2,10 @@
 //
 //   JSON in UTF-8   line feed   the bytes of each command or chunk that consists of Latin-1 characters
 //
-// The JSON has their lengths in their place. Any other message is a string with its JSON.
-import type { RequestMessage } from '../../raft/types.js';
-import { pushAll } from '../../util/arrays.js';
+// The JSON has their lengths in their place. Any other message is a string with its JSON, and so is one whose JSON
+// would be long even in a frame.
+import { BODY_BYTES_LIMIT } from '../../config/flags.js';
+import type { AppendEntries, InstallSnapshot, RequestMessage } from '../../raft/types.js';
 import {
   type ByteString,
   encodeBase64,
@@ -12,53 +13,51 @@ import {
   isByteString,
   toByteString,
 } from '../../util/bytes/byteStrings.js';
-import { inSlices } from '../../util/slices/inSlices.js';
-import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
+import { inSlices, whenReady } from '../../util/slices/inSlices.js';
+import { SLICE_CHARS } from '../../util/slices/sliced.js';
 import { jsonPieces } from '../../util/slices/writeJson.js';
-import { PrebuiltXml } from '../../wire/xmlrpc/index.js';
+import { jsonAsXml, PrebuiltXml, stringOfParts } from '../../wire/xmlrpc/index.js';
 import { kindOnTheWire } from '../upgrade/entryKinds.js';
-import { encodeMessage, MessageError, parseLongFields, requestOf } from './messageCodec.js';
+import { encodeMessage, MessageError, parseFields, requestOf } from './messageCodec.js';
 
 /** Its length is a multiple of three, and its Base64 is short enough for V8's young generation. */
 const block = Buffer.allocUnsafeSlow(48 * 1024);
 const LINE_FEED = 10;
+/** The Base64 of a longer text would exceed what a peer accepts. No text with attachments is longer. */
+const BESIDE_CHARS_MAX = (BODY_BYTES_LIMIT / 4) * 3 - 2048;
 
-/** The parameter that carries a request. A promise if the JSON is so long that it is written in slices. */
+/** The parameter that carries a request. A promise if its JSON is so long that it is written in slices. */
 export function encodeRequest(request: RequestMessage): string | PrebuiltXml | Promise<PrebuiltXml> {
+  if (!hasPayload(request)) return encodeMessage(request);
   const beside: ByteString[] = [];
   let jsonChars = 0;
-  const place = (text: string): string | number => {
-    if (text === '' || !isByteString(text)) {
-      jsonChars += text.length;
-      return text;
-    }
-    beside.push(text);
-    return text.length;
-  };
-  let fields: object;
-  if (request.type === 'installSnapshot') fields = { ...request, data: place(request.data) };
-  else if (request.type === 'appendEntries' && request.entries.length > 0) {
-    const entries = request.entries.map((entry) => ({
-      term: entry.term,
-      index: entry.index,
-      kind: kindOnTheWire(entry),
-      command: place(entry.command),
-    }));
-    fields = Object.assign({}, request, { entries });
-  } else return encodeMessage(request);
-  if (jsonChars > SLICE_CHARS) return inSlices(encodeLongFrame(fields, beside));
-  return base64OfParts([encodeUtf8(JSON.stringify(fields)), '\n', ...beside]);
+  const fields = mapPayload(request, (text) => {
+    const isBeside = text !== '' && text.length <= BESIDE_CHARS_MAX && isByteString(text);
+    if (isBeside) beside.push(text);
+    else jsonChars += text.length;
+    return isBeside ? text.length : text;
+  });
+  if (jsonChars <= SLICE_CHARS) return base64OfParts([encodeUtf8(JSON.stringify(fields)), '\n', ...beside]);
+  return whenReady(inSlices(jsonAsXml(jsonPieces(mapPayload(request, (text) => text)))), stringOfParts);
 }
 
-function* encodeLongFrame(fields: object, beside: readonly ByteString[]): Sliced<PrebuiltXml> {
-  const parts: ByteString[] = [];
-  for (const piece of jsonPieces(fields)) {
-    parts.push(encodeUtf8(piece));
-    yield;
-  }
-  parts.push('\n');
-  pushAll(parts, beside);
-  return base64OfParts(parts);
+function hasPayload(request: RequestMessage): request is AppendEntries | InstallSnapshot {
+  return request.type === 'appendEntries' ? request.entries.length > 0 : request.type === 'installSnapshot';
+}
+
+/** The members of a request on the wire. */
+function mapPayload(
+  request: AppendEntries | InstallSnapshot,
+  place: (text: string) => string | number,
+): object {
+  if (request.type === 'installSnapshot') return { ...request, data: place(request.data) };
+  const entries = request.entries.map((entry) => ({
+    term: entry.term,
+    index: entry.index,
+    kind: kindOnTheWire(entry),
+    command: place(entry.command),
+  }));
+  return Object.assign({}, request, { entries });
 }
 
 /** One `<base64>` value for the concatenation of these parts. */
@@ -89,9 +88,9 @@ function encodeLongBase64(parts: readonly ByteString[], bytes: number): Buffer {
 }
 
 /** @throws MessageError */
-export function* decodeFrame(bytes: Buffer): Sliced<RequestMessage> {
+export function decodeFrame(bytes: Buffer): RequestMessage {
   let at = bytes.indexOf(LINE_FEED) + 1;
-  const fields = yield* parseLongFields(bytes.toString('utf8', 0, at));
+  const fields = parseFields(bytes.toString('utf8', 0, at));
   const fill = (holder: unknown, name: string): void => {
     const members = Object(holder) as Record<string, unknown>;
     const length = members[name];

@@ -43,14 +43,15 @@ export function decodeRequest(text: string): RequestMessage {
   return requestOf(parseFields(text));
 }
 
-/** Like {@link parseFields}, but yields to the event loop between slices. */
-export function* parseLongFields(text: string): Sliced<Fields> {
-  if (text.length <= PARSED_AT_ONCE_CHARS) return parseFields(text);
+/** Like {@link decodeRequest}, but yields to the event loop between slices. */
+export function* decodeLongRequest(text: string): Sliced<RequestMessage> {
+  let value: unknown;
   try {
-    return fieldsOf(yield* parseJson(text), 'message');
+    value = text.length <= PARSED_AT_ONCE_CHARS ? JSON.parse(text) : yield* parseJson(text);
   } catch {
     throw new MessageError('not JSON');
   }
+  return requestOf(fieldsOf(value, 'message'));
 }
 
 /** @throws MessageError */
@@ -107,7 +108,7 @@ function reasonOf(value: unknown): RefusalReason {
 type Fields = Readonly<Record<string, unknown>>;
 
 /** @throws MessageError */
-function parseFields(text: string): Fields {
+export function parseFields(text: string): Fields {
   let value: unknown;
   try {
     value = JSON.parse(text);

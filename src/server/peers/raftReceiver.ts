@@ -5,7 +5,7 @@ import { inSlices } from '../../util/slices/inSlices.js';
 import { SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { FAULT_CODES, XmlRpcFault, type Connection } from '../../wire/xmlrpc/index.js';
 import { decodeFrame } from './frames.js';
-import { decodeRequest, encodeMessage, MessageError, parseLongFields, requestOf } from './messageCodec.js';
+import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from './messageCodec.js';
 import type { PeerNetwork } from './peerNetwork.js';
 import { PeerWatch } from './peerWatch.js';
 import { wrongAddressText } from './recipient.js';
@@ -83,8 +83,7 @@ interface CommandDecoder {
 }
 
 function* readLong(text: string | Buffer, state?: CommandDecoder): Sliced<RequestMessage> {
-  const request =
-    typeof text === 'string' ? requestOf(yield* parseLongFields(text)) : yield* decodeFrame(text);
+  const request = typeof text === 'string' ? yield* decodeLongRequest(text) : decodeFrame(text);
   if (request.type === 'appendEntries' && state !== undefined)
     for (const { index, command } of request.entries)
       if (command.length > SLICE_CHARS && index > state.lastApplied) yield* state.decodeAhead(command);

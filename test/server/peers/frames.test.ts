@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { BODY_BYTES_LIMIT } from '../../../src/config/flags.js';
 import type { AppendEntries, Entry, RequestMessage } from '../../../src/raft/types.js';
 import { decodeFrame, encodeRequest } from '../../../src/server/peers/frames.js';
 import { decodeRequest, MessageError } from '../../../src/server/peers/messageCodec.js';
-import { completed } from '../../../src/util/slices/sliced.js';
 import { readBase64Call } from '../../../src/wire/xmlrpc/envelopes.js';
 import { parseMethodCall, serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { anyCodePoint } from '../../support/anyCodePoint.js';
@@ -39,7 +39,8 @@ async function frameOf(message: RequestMessage): Promise<Buffer> {
 }
 
 async function received(message: RequestMessage): Promise<unknown> {
-  return completed(decodeFrame(await frameOf(message)));
+  const [sent] = parseMethodCall(await xmlOf(message)).params;
+  return typeof sent === 'string' ? decodeRequest(sent) : decodeFrame(Buffer.from(sent as Uint8Array));
 }
 
 describe('frames', () => {
@@ -59,8 +60,8 @@ describe('frames', () => {
   it('are refused when they are cut off anywhere, or have bytes left over', async () => {
     const frame = await frameOf(appendOf(1, entriesOf(['a\nb', '中', 'ü'.repeat(20)])));
     for (let length = 0; length < frame.length; length += 1)
-      expect(() => completed(decodeFrame(frame.subarray(0, length))), `${length}`).to.throw(MessageError);
-    expect(() => completed(decodeFrame(Buffer.concat([frame, Buffer.of(0)])))).to.throw(MessageError);
+      expect(() => decodeFrame(frame.subarray(0, length)), `${length}`).to.throw(MessageError);
+    expect(() => decodeFrame(Buffer.concat([frame, Buffer.of(0)]))).to.throw(MessageError);
   });
 
   it('give a request or a MessageError, however they are damaged', async () => {
@@ -87,9 +88,7 @@ describe('frames', () => {
           frame.subarray(at + removed),
         ]);
         try {
-          expect(completed(decodeFrame(damaged)))
-            .to.have.property('entries')
-            .that.is.an('array');
+          expect(decodeFrame(damaged)).to.have.property('entries').that.is.an('array');
         } catch (error) {
           expect(error).to.be.instanceOf(MessageError);
         }
@@ -123,6 +122,14 @@ describe('frames', () => {
       }),
       { numRuns: 50 },
     );
+  });
+
+  it('are not used for a command whose Base64 would be more than a peer accepts', async () => {
+    const command = 'a'.repeat((BODY_BYTES_LIMIT / 4) * 3);
+    const parameter = await encodeRequest(appendOf(1, entriesOf([command])));
+    expect(parameter)
+      .to.have.property('bytes')
+      .within(command.length, BODY_BYTES_LIMIT - 4096);
   });
 
   it('carry a long chunk of a snapshot', async () => {
