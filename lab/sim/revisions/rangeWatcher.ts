@@ -71,6 +71,11 @@ class Stream implements WatchSink {
     const { world, name } = this.client;
     const kept = world.history.atIndex(this.process?.state.lastApplied ?? 0)?.past.keys;
     const needed = Math.max(this.next, (this.unread.at(-1)?.until ?? 0) + 1);
+    // A real server has ended all its watches when it dropped its state, and the client resumes elsewhere.
+    if (this.process?.state.isDropped === true) {
+      this.restartAt = needed;
+      return;
+    }
     // After a rollback, the server may be below the level whose snapshots have a compaction revision.
     const isAnyRevision = this.process?.state.level.has('history') === false;
     if (
