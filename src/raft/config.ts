@@ -123,7 +123,8 @@ export const defaultRaftConfig = {
   inFlightTicksMax: 200,
   silentTicksMax: 200,
   appendEntriesMax: 1024,
-  appendBytesMax: 1024 * 1024,
+  // In Base64, a full append stays below 1 MiB, which is the default limit of proxies such as nginx.
+  appendBytesMax: 720 * 1024,
   tailEntriesMax: 5_000,
   tailBytesMax: 4 * 1024 * 1024,
   uncommittedBytesMax: 64 * 1024 * 1024,

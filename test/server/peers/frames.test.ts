@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { BODY_BYTES_LIMIT } from '../../../src/config/flags.js';
+import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { AppendEntries, Entry, RequestMessage } from '../../../src/raft/types.js';
 import { decodeFrame, encodeRequest } from '../../../src/server/peers/frames.js';
 import { decodeRequest, MessageError } from '../../../src/server/peers/messageCodec.js';
@@ -130,6 +131,13 @@ describe('frames', () => {
     expect(parameter)
       .to.have.property('bytes')
       .within(command.length, BODY_BYTES_LIMIT - 4096);
+  });
+
+  it('of a full append pass a proxy that limits bodies to 1 MiB', async () => {
+    const { appendEntriesMax, appendBytesMax } = defaultRaftConfig;
+    const command = 'x'.repeat(appendBytesMax / appendEntriesMax);
+    const xml = await xmlOf(appendOf(1, entriesOf(Array<string>(appendEntriesMax).fill(command))));
+    expect(xml.length).to.be.below(1024 * 1024);
   });
 
   it('carry a long chunk of a snapshot', async () => {
