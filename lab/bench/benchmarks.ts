@@ -45,7 +45,7 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     about:
       "the etcd API beside etcd, through etcd's Go client; a row is CALL:CLIENTS:BYTES[:cold], such as put:16:1000",
     defaults: { rounds: 5, seconds: 1, warmUpSeconds: 4, keys: 100_000, secure: true, allAddresses: true },
-    optional: ['cases', 'values', 'cold', 'against', 'roundTripMs', 'cpuProfile'],
+    optional: ['warmUpRounds', 'cases', 'values', 'cold', 'against', 'roundTripMs', 'cpuProfile'],
     needs: () => ['etcd-server', 'golang-go', 'golang-etcd-server-dev'],
     smoke: [{ ...BRIEFLY, keys: 100, cases: ['put:1:200:cold', 'put:4:1000', 'range:4:1000'] }],
     run: compareWithEtcd,

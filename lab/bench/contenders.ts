@@ -18,7 +18,10 @@ export type Contender = { readonly tls: BenchTls | undefined } & (
 );
 
 type ClusterSettings = Settings<never, 'servers' | 'roundTripMs' | 'disksMs' | 'linksMs' | 'cpuProfile'>;
-export type ComparisonSettings = Settings<'rounds', 'secure' | 'against' | 'roundTripMs' | 'cpuProfile'>;
+export type ComparisonSettings = Settings<
+  'rounds',
+  'warmUpRounds' | 'secure' | 'against' | 'roundTripMs' | 'cpuProfile'
+>;
 
 const SERVERS = 3;
 
@@ -87,6 +90,8 @@ export async function measureBesideEtcd<Row extends { readonly isCold: boolean }
   if (warmRows.length === 0) return measured;
   return withContenders(settings, async (contenders) => {
     for (const contender of contenders) await warmUp(contender);
+    // A longer load would not do: V8 drops the optimized code of the servers that are idle meanwhile.
+    await interleave(warmRows, { rounds: settings.warmUpRounds ?? 0, contenders, measure });
     return [
       ...measured,
       ...(await interleave(warmRows, { rounds, contenders, measure, afterRound: printProgress })),

@@ -36,6 +36,7 @@ const FLAGS = {
   rounds: flag('<n>', 'repetitions of each measurement', positive),
   seconds: flag('<s>', 'the length of one measurement', duration),
   warmUpSeconds: flag('<s>', 'the load that comes first, and is not measured', duration),
+  warmUpRounds: flag('<n>', 'rounds that follow that load, and are not counted', positive),
   idleSeconds: flag('<s>', 'how long the idle clients are measured', duration),
   cases: flag('<names>', 'only these rows, separated by semicolons', names),
   cold: toggle('only the first calls of a new cluster'),
