@@ -25,6 +25,8 @@ type Costs = Readonly<Record<'cpuMicros' | 'writes' | 'requests', number>>;
 type Figures = Partial<Costs> & Readonly<Record<'perSecond' | 'p50Ms' | 'p99Ms', number>>;
 
 const COLD_CALLS = 200;
+/** `warmUp` of the Go program. */
+const WARM_UP_MS = 500;
 
 const DETAILS: readonly Column<Figures>[] = [
   { head: 'p50 ms', digits: 2, pick: ({ ours }) => ours.p50Ms },
@@ -72,12 +74,11 @@ class Load {
     writeFileSync(this.valueFile, value);
     const flags = ['-value', this.valueFile, '-cold', isCold ? COLD_CALLS : 0];
     const servers = await serversOf(contender);
-    const start = (): Program => this.start(contender, servers, flags, [call, clients, seconds]);
-    if (isCold) return JSON.parse(await start().output()) as Figures;
-    // A scrape costs as much as a hundred calls, so none falls into the measurement.
-    const requestsBefore = await countRequests(servers, contender);
-    const program = start();
+    const program = this.start(contender, servers, flags, [call, clients, seconds]);
+    if (isCold) return JSON.parse(await program.output()) as Figures;
     await program.firstLine(LONG_TIMEOUT_MS);
+    // A scrape costs as much as a hundred calls, so none falls into the measurement.
+    const [requestsBefore] = await Promise.all([countRequests(servers, contender), sleep(WARM_UP_MS)]);
     const before = usageOf(servers);
     await sleep(seconds * 1000);
     const after = usageOf(servers);

@@ -1,5 +1,5 @@
 // One measurement through etcd's own Go client: load [flags] ENDPOINTS CALL CLIENTS SECONDS.
-// Prints an empty line after the warm-up, and then the result as JSON. The calls are in calls.go.
+// Prints an empty line before the warm-up, and then the result as JSON. The calls are in calls.go.
 package main
 
 import (
@@ -116,7 +116,7 @@ func measure(steps []func(), duration time.Duration) ([]float64, time.Duration) 
 	if *cold > 0 {
 		from, isDone = time.Now(), func(calls int) bool { return calls == *cold }
 	}
-	time.AfterFunc(time.Until(from), func() { fmt.Println() })
+	fmt.Println()
 	results := make(chan []float64)
 	for _, step := range steps {
 		go func(step func()) {
