@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { BODY_BYTES_LIMIT } from '../../../src/config/flags.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
+import { entryBytes } from '../../../src/raft/log.js';
 import type { AppendEntries, Entry, RequestMessage } from '../../../src/raft/types.js';
 import { decodeFrame, encodeRequest } from '../../../src/server/peers/frames.js';
 import { decodeRequest, MessageError } from '../../../src/server/peers/messageCodec.js';
@@ -135,7 +136,8 @@ describe('frames', () => {
 
   it('of a full append pass a proxy that limits bodies to 1 MiB', async () => {
     const { appendEntriesMax, appendBytesMax } = defaultRaftConfig;
-    const command = 'x'.repeat(appendBytesMax / appendEntriesMax);
+    const overhead = entryBytes({ term: 1, index: 1, kind: 'command', command: '' });
+    const command = 'x'.repeat(appendBytesMax / appendEntriesMax - overhead);
     const xml = await xmlOf(appendOf(1, entriesOf(Array<string>(appendEntriesMax).fill(command))));
     expect(xml.length).to.be.below(1024 * 1024);
   });
