@@ -123,7 +123,11 @@ async function pollHealth(
       if ((cluster.newest?.index ?? 0) > knownIndex) continue;
     }
 
-    const mismatch = findMismatch(config, cluster, reports);
+    // A busy server may have answered only one of the two calls, and the advice about its cluster depends on the other.
+    const lacksReport = answers.some(
+      (one) => 'failure' in one && one.isOfOtherCluster === true && !reports.some(({ id }) => id === one.id),
+    );
+    const mismatch = findMismatch(config, cluster, lacksReport ? await askListed(listed.servers) : reports);
     if (!isFinal(mismatch ?? healthCheck.evaluate(answers, sampledAt))) {
       await sleep(POLL_PAUSE_MS);
       continue;
