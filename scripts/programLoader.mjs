@@ -15,7 +15,7 @@ const { Script } = require('node:vm');
 const isKeyCommand = /^kv (?:get|set|put|append|list|delete)$/.test(process.argv.slice(2, 4).join(' '));
 const bundle = fileURLToPath(new URL(isKeyCommand ? 'keys.bundle' : 'program.bundle', import.meta.url));
 
-/** Loading these takes a tenth of a key command's time, and most such commands use none of them. */
+/** Most key commands use none of these modules, so they are loaded on first use. */
 function requireLazily(name) {
   if (!/^node:(?:tls|crypto|child_process)$/.test(name)) return require(name);
   return new Proxy({}, { get: (_empty, member) => require(name)[member] });

@@ -20,6 +20,7 @@ const PACKED_BACKSLASH = 0xc1;
 const PACKED_SURROGATE = 0xf8;
 const FIRST_SURROGATE = 0xd800;
 const ESCAPE_CHARS = 6;
+/** After an escape, this many characters are read before the next one is searched for. */
 const NEAR_CHARS = 24;
 const HEX_DIGITS = '0123456789abcdef';
 
