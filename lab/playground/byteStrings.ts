@@ -19,6 +19,12 @@ export function decodeUtf8(bytes: string): string {
   return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
 }
 
+export function borrowUtf16(text: string): DataView {
+  const view = new DataView(new ArrayBuffer(2 * text.length));
+  for (let at = 0; at < text.length; at += 1) view.setUint16(2 * at, text.charCodeAt(at), true);
+  return view;
+}
+
 export function encodeBase64(bytes: string): string {
   return btoa(bytes);
 }

@@ -10,6 +10,7 @@ const PART_BYTES = 768 * 1024;
 
 /** Reused, because V8 runs a full garbage collection for every 64 MiB of new buffers. */
 let scratch: Buffer | undefined;
+let scratchView: DataView | undefined;
 
 /** The result is valid until the next call. */
 function borrow(text: string, encoding: BufferEncoding = 'latin1', bytesMax = text.length): Buffer {
@@ -47,6 +48,14 @@ export function encodeUtf8(text: string): ByteString {
 export function decodeUtf8(bytes: ByteString): string {
   const buffer = borrow(bytes);
   return isAscii(buffer) ? toByteString(buffer) : buffer.toString();
+}
+
+/** A view that begins with the code units of the text, in little-endian order. It is valid until the next call. */
+export function borrowUtf16(text: string): DataView {
+  const { buffer, byteOffset } = borrow(text, 'utf16le', 2 * text.length);
+  return buffer === scratch?.buffer
+    ? (scratchView ??= new DataView(buffer))
+    : new DataView(buffer, byteOffset);
 }
 
 export function encodeBase64(bytes: ByteString): string {

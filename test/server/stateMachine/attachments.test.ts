@@ -182,7 +182,8 @@ describe(`long values as attachments (seed ${SEED})`, () => {
           const bytes = module.encodeUtf8(buffer.toString());
           const base64 = module.encodeBase64(bytes);
           const decoded = [base64, `${base64}\n`, '/x=='].map(module.decodeBase64);
-          return [module.decodeUtf8(bytes), base64, decoded, module.computeChecksum(bytes, 7)];
+          const unit = module.borrowUtf16(`€${base64}`).getUint16(0, true);
+          return [module.decodeUtf8(bytes), base64, decoded, module.computeChecksum(bytes, 7), unit];
         });
         expect(other).to.deep.equal(own);
       }),

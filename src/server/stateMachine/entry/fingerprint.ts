@@ -1,3 +1,4 @@
+import { borrowUtf16 } from '../../../util/bytes/byteStrings.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
 
 /** A command with attachments has its CRC-32 plus this number as its fingerprint, so a session shows which kind it has. */
@@ -11,8 +12,11 @@ const PRIME = 0x01000193;
  * @param before the fingerprint of the preceding part of the text
  */
 export function fingerprint(text: string, before = OFFSET_BASIS): number {
+  // V8 reads the copy three times as fast as the characters of a string.
+  const units = borrowUtf16(text);
   let hash = before | 0;
-  for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), PRIME);
+  for (let at = 0, end = 2 * text.length; at < end; at += 2)
+    hash = Math.imul(hash ^ units.getUint16(at, true), PRIME);
   return hash >>> 0;
 }
 
