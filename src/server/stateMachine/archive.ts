@@ -4,7 +4,7 @@ import { estimatePadding } from './footprint.js';
 import { HistoryAuthors } from './historyAuthors.js';
 import type { DateMark } from './historyDates.js';
 import { SortedKeys } from './sortedKeys.js';
-import { firstOf, SortedSet } from './sortedSet.js';
+import { firstOf } from './sortedSet.js';
 
 /** The budget of an archive is that of its history, up to this size. Replicated, and bounds each pass over an archive. */
 export const ARCHIVE_BYTES_MAX = 16 * 1024 * 1024;
@@ -13,13 +13,9 @@ export const ARCHIVE_FOR_MS = 30 * 24 * 60 * 60 * 1000;
 /** Dates without changes are removed once there are about this many. */
 const SPARE_MARKS = 64;
 
-interface Place {
-  readonly revision: number;
-  /** Orders the changes of one revision. */
-  readonly position: number;
-}
-
-interface ArchivedChange<Stored> extends Change<Stored>, Place {
+interface ArchivedChange<Stored> extends Change<Stored> {
+  /** Its index in the order of the archive. */
+  position: number;
   earlier: ArchivedChange<Stored> | undefined;
   later: ArchivedChange<Stored> | undefined;
 }
@@ -46,11 +42,11 @@ export class Archive<Stored> {
   paddingBytes = 0;
   /** Called for each change that is evicted or discarded. */
   onRemoved: ((change: Change<Stored>) => void) | undefined;
-  private readonly order = new SortedSet<Place>(
-    (a, b) => a.revision < b.revision || (a.revision === b.revision && a.position < b.position),
-  );
+  /** The changes, oldest first. A removed one leaves its revision in its place, so that a removal needs no search. */
+  private order: (ArchivedChange<Stored> | number)[] = [];
+  /** The index of the oldest change. */
+  private head = 0;
   private readonly authors = new HistoryAuthors();
-  private added = 0;
 
   /**
    * @param start no earlier change is kept
@@ -66,7 +62,7 @@ export class Archive<Stored> {
   }
 
   get first(): ArchivedChange<Stored> | undefined {
-    return this.order.first as ArchivedChange<Stored> | undefined;
+    return this.order[this.head] as ArchivedChange<Stored> | undefined;
   }
 
   /** The oldest revision after which no change of these names was lost, apart from those of keys that expire. */
@@ -75,8 +71,16 @@ export class Archive<Stored> {
   }
 
   /** The changes from this revision on, oldest first. No entry may be applied during the iteration. */
-  from(revision: number): Generator<ArchivedChange<Stored>, void, undefined> {
-    return this.order.from({ revision, position: 0 }) as Generator<ArchivedChange<Stored>, void, undefined>;
+  *from(revision: number): Generator<ArchivedChange<Stored>, void, undefined> {
+    const { order } = this;
+    for (
+      let at = firstOf(order.length, (each) => revisionOf(order[each]) >= revision);
+      at < order.length;
+      at += 1
+    ) {
+      const change = order[at];
+      if (typeof change === 'object') yield change;
+    }
   }
 
   /** The first date at or after a revision. */
@@ -84,7 +88,7 @@ export class Archive<Stored> {
     return this.marks[firstOf(this.marks.length, (at) => (this.marks[at]?.[0] ?? 0) >= revision)];
   }
 
-  /** Keeps a copy, because the queue may retain the change with links of its own. */
+  /** Takes the changes in their order. Keeps a copy, because the queue may retain the change with links of its own. */
   add(
     {
       name,
@@ -111,10 +115,10 @@ export class Archive<Stored> {
       copy: undefined,
       earlier: undefined,
       later: undefined,
-      position: (this.added += 1),
+      position: this.order.length,
     };
     this.tree.add(change);
-    this.order.add(change);
+    this.order.push(change);
     if (!isPermanent) this.removedNames.add(name);
     else if (change.earlier?.isPermanent === false) this.removedNames.delete(name);
     this.size += 1;
@@ -155,11 +159,24 @@ export class Archive<Stored> {
   private remove(change: ArchivedChange<Stored>, gap?: Gap): void {
     if (change.later === undefined && !change.isPermanent) this.removedNames.delete(change.name);
     this.tree.remove(change, gap);
-    this.order.delete(change);
     if (change.by !== undefined) this.authors.release(change.by);
     change.hasLeft = true;
     this.size -= 1;
     this.paddingBytes -= estimatePadding(change.bytes);
     this.onRemoved?.(change);
+    this.order[change.position] = change.revision;
+    while (typeof this.order[this.head] === 'number') this.head += 1;
+    if (this.order.length > 2 * this.size) this.closeGaps();
   }
+
+  private closeGaps(): void {
+    const changes = [...this.from(0)];
+    changes.forEach((change, at) => (change.position = at));
+    this.order = changes;
+    this.head = 0;
+  }
+}
+
+function revisionOf(place: { readonly revision: number } | number = 0): number {
+  return typeof place === 'number' ? place : place.revision;
 }
