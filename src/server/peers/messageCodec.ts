@@ -59,13 +59,12 @@ export function requestOf(fields: Fields): RequestMessage {
   switch (fields['type']) {
     case 'preVote':
     case 'requestVote':
-      return {
+      return addressed(fields, {
         type: fields['type'],
-        ...address(fields),
         lastLogIndex: count(fields, 'lastLogIndex'),
         lastLogTerm: count(fields, 'lastLogTerm'),
         ...(isSet(fields, 'isHandedOver') ? { isHandedOver: true } : {}),
-      };
+      });
     case 'appendEntries':
       return appendEntries(fields);
     case 'heartbeat':
@@ -82,10 +81,10 @@ export function decodeResponse(text: string): ResponseMessage {
   const fields = parseFields(text);
   switch (fields['type']) {
     case 'refusal':
-      return { type: 'refusal', ...address(fields), reason: reasonOf(fields['reason']) };
+      return addressed(fields, { type: 'refusal', reason: reasonOf(fields['reason']) });
     case 'preVoteResponse':
     case 'requestVoteResponse':
-      return { type: fields['type'], ...address(fields), granted: flag(fields, 'granted') };
+      return addressed(fields, { type: fields['type'], granted: flag(fields, 'granted') });
     case 'appendEntriesResponse':
       return appendEntriesResponse(fields);
     case 'heartbeatResponse':
@@ -161,15 +160,15 @@ interface Address {
   readonly report?: PeerReport;
 }
 
-/** Assigns the optional fields one by one, because object spreads are slow and this runs for every message. */
-function address(fields: Fields): Address {
-  const from = count(fields, 'from');
-  const to = count(fields, 'to');
-  const term = count(fields, 'term');
-  const read: Mutable<Address> = { from, to, term };
+/** Adds the members that every message may have. They are assigned one by one, because object spreads are slow. */
+function addressed<const Own extends object>(fields: Fields, own: Own): Own & Address {
+  const read = own as Mutable<Address>;
+  read.from = count(fields, 'from');
+  read.to = count(fields, 'to');
+  read.term = count(fields, 'term');
   if (fields['sender'] !== undefined) read.sender = senderOf(fields['sender']);
   // A server records its peers' incarnations, and a sender with a configuration need not be one of its members.
-  if (from >= SERVERS_MAX && (read.sender?.configuration ?? 0) > 0)
+  if (read.from >= SERVERS_MAX && (read.sender?.configuration ?? 0) > 0)
     throw new MessageError('from is no server number');
   if (fields['acknowledged'] !== undefined) read.acknowledged = count(fields, 'acknowledged');
   if (fields['met'] !== undefined) read.met = incarnationOf(fieldsOf(fields['met'], 'met'));
@@ -177,7 +176,8 @@ function address(fields: Fields): Address {
   if (fields['retired'] !== undefined) read.retired = idOf(fields, 'retired');
   if (fields['log'] !== undefined) read.log = logSummaryOf(fieldsOf(fields['log'], 'log'));
   if (isSet(fields, 'supersedes')) read.supersedes = true;
-  return Object.assign(read, report(fields));
+  if (fields['report'] !== undefined) read.report = reportOf(fields['report']);
+  return read as Own & Address;
 }
 
 function logSummaryOf(fields: Fields): LogSummary {
@@ -228,31 +228,28 @@ export interface MemoryReport {
 }
 
 /** Invalid parts are dropped: monitoring must never stop replication. */
-function report(fields: Fields): Pick<Address, 'report'> {
-  if (fields['report'] === undefined) return {};
+function reportOf(report: unknown): PeerReport {
   const membersOf = (value: unknown): Fields => Object(value) as Fields;
-  const { checksum, elections, slowWriteMs, timeMs, memory, isWatched } = membersOf(fields['report']);
+  const { checksum, elections, slowWriteMs, timeMs, memory, isWatched } = membersOf(report);
   const { dataBytesMax, measuredBytesMax, full } = membersOf(memory);
   const { index, crc } = membersOf(checksum);
   return {
-    report: {
-      ...(isCount(slowWriteMs) && { slowWriteMs }),
-      ...(isCount(timeMs) && { timeMs }),
-      ...(isWatched === true && { isWatched }),
-      ...(isCount(dataBytesMax) &&
-        isCount(measuredBytesMax) && {
-          memory: {
-            dataBytesMax,
-            measuredBytesMax,
-            ...((full === 'data' || full === 'pinned') && { full }),
-          },
-        }),
-      checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
-      elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
-        const { term, agoMs, isHandedOver } = membersOf(election);
-        return isCount(term) && isCount(agoMs) ? { term, agoMs, isHandedOver: isHandedOver === true } : [];
+    ...(isCount(slowWriteMs) && { slowWriteMs }),
+    ...(isCount(timeMs) && { timeMs }),
+    ...(isWatched === true && { isWatched }),
+    ...(isCount(dataBytesMax) &&
+      isCount(measuredBytesMax) && {
+        memory: {
+          dataBytesMax,
+          measuredBytesMax,
+          ...((full === 'data' || full === 'pinned') && { full }),
+        },
       }),
-    },
+    checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
+    elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
+      const { term, agoMs, isHandedOver } = membersOf(election);
+      return isCount(term) && isCount(agoMs) ? { term, agoMs, isHandedOver: isHandedOver === true } : [];
+    }),
   };
 }
 
@@ -291,37 +288,31 @@ function isId(value: unknown): value is string {
 const ID_LENGTH_MAX = 64;
 
 function appendEntries(fields: Fields): AppendEntries {
-  const addressed = address(fields);
-  const { term } = addressed;
+  const term = count(fields, 'term');
   const prevLogIndex = count(fields, 'prevLogIndex');
   const prevLogTerm = count(fields, 'prevLogTerm');
   if (prevLogTerm > term) throw new MessageError('prevLogTerm is above the term');
-  return {
+  const read: Mutable<AppendEntries> = addressed(fields, {
     type: 'appendEntries',
-    ...addressed,
     prevLogIndex,
     prevLogTerm,
     entries: entriesAfter(fields['entries'], prevLogIndex, prevLogTerm, term),
     leaderCommit: count(fields, 'leaderCommit'),
-    ...promise(fields),
     hasQuorum: flag(fields, 'hasQuorum'),
-    ...acknowledgements(fields),
-    ...lives(fields),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),
-  };
+  });
+  const { commitOnceStored, acknowledgements, lives } = fields;
+  if (commitOnceStored !== undefined) read.commitOnceStored = count(fields, 'commitOnceStored');
+  if (acknowledgements !== undefined) read.acknowledgements = acknowledgementsOf(acknowledgements);
+  if (lives !== undefined) read.lives = byServer(lives, 'lives', incarnationOf);
+  return read;
 }
 
-function acknowledgements(fields: Fields): { readonly acknowledgements?: readonly number[] } {
-  const value = fields['acknowledgements'];
-  if (value === undefined) return {};
+function acknowledgementsOf(value: unknown): readonly number[] {
   if (!Array.isArray(value) || value.length > SERVERS_MAX || !value.every(isCount))
     throw new MessageError('acknowledgements are not a short list of whole numbers');
-  return { acknowledgements: value };
-}
-
-function lives(fields: Fields): { readonly lives?: Readonly<Record<number, Incarnation>> } {
-  return fields['lives'] === undefined ? {} : { lives: byServer(fields['lives'], 'lives', incarnationOf) };
+  return value;
 }
 
 function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T): Readonly<Record<number, T>> {
@@ -389,8 +380,7 @@ function entriesAfter(value: unknown, prevIndex: number, prevTerm: number, termM
 }
 
 function installSnapshot(fields: Fields): InstallSnapshot {
-  const addressed = address(fields);
-  const { term } = addressed;
+  const term = count(fields, 'term');
   const chunk = count(fields, 'chunk');
   const chunkCount = count(fields, 'chunkCount');
   const { data } = fields;
@@ -398,9 +388,8 @@ function installSnapshot(fields: Fields): InstallSnapshot {
   if (last.index === 0 || last.term > term) throw new MessageError('last names no entry of the sender');
   if (chunkCount === 0 || chunk > chunkCount) throw new MessageError('chunk is beyond the last one');
   if (typeof data !== 'string') throw new MessageError('data is not a string');
-  return {
+  return addressed(fields, {
     type: 'installSnapshot',
-    ...addressed,
     last,
     chunk,
     chunkCount,
@@ -409,65 +398,56 @@ function installSnapshot(fields: Fields): InstallSnapshot {
     hasQuorum: flag(fields, 'hasQuorum'),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),
-  };
-}
-
-function promise(fields: Fields): { commitOnceStored?: number } {
-  if (fields['commitOnceStored'] === undefined) return {};
-  return { commitOnceStored: count(fields, 'commitOnceStored') };
+  });
 }
 
 function heartbeat(fields: Fields): Heartbeat {
-  const addressed = address(fields);
-  const { term } = addressed;
+  const term = count(fields, 'term');
   const commit = entryId(fields, 'commit');
   if (commit.term > term) throw new MessageError('commit names no entry of the sender');
-  return {
+  const read: Mutable<Heartbeat> = addressed(fields, {
     type: 'heartbeat',
-    ...addressed,
     commit,
-    ...promise(fields),
-    ...(fields['handOver'] === undefined ? {} : { handOver: entryId(fields, 'handOver') }),
     hasQuorum: flag(fields, 'hasQuorum'),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),
-  };
+  });
+  if (fields['commitOnceStored'] !== undefined) read.commitOnceStored = count(fields, 'commitOnceStored');
+  if (fields['handOver'] !== undefined) read.handOver = entryId(fields, 'handOver');
+  return read;
 }
 
 function heartbeatResponse(fields: Fields): HeartbeatResponse {
-  return {
+  return addressed(fields, {
     type: 'heartbeatResponse',
-    ...address(fields),
     ...(isSet(fields, 'takesOver') ? { takesOver: true } : {}),
     commitIndex: count(fields, 'commitIndex'),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),
-  };
+  });
 }
 
 function installSnapshotResponse(fields: Fields): InstallSnapshotResponse {
-  return {
+  return addressed(fields, {
     type: 'installSnapshotResponse',
-    ...address(fields),
     matchIndex: count(fields, 'matchIndex'),
     nextChunk: count(fields, 'nextChunk'),
     commitIndex: count(fields, 'commitIndex'),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),
-  };
+  });
 }
 
 function appendEntriesResponse(fields: Fields): AppendEntriesResponse {
-  return {
+  return addressed(fields, {
     type: 'appendEntriesResponse',
-    ...address(fields),
     success: flag(fields, 'success'),
     matchIndex: count(fields, 'matchIndex'),
     commitIndex: count(fields, 'commitIndex'),
     sequence: count(fields, 'sequence'),
     readRound: count(fields, 'readRound'),
     conflict: conflictHint(fields['conflict']),
-  };
+  });
 }
 
 function conflictHint(value: unknown): ConflictHint | null {

@@ -2,7 +2,7 @@
 // envelope around their string or Base64, so they are recognized without parsing. Any other document gives null, and goes
 // to the parser.
 import { isAscii } from 'node:buffer';
-import { completed } from '../../util/slices/sliced.js';
+import { completed, SLICE_CHARS } from '../../util/slices/sliced.js';
 import { expandReferences, indexOfForbidden } from '../xml/text.js';
 import { type MethodCall, readMethodCall } from './parser.js';
 
@@ -15,8 +15,6 @@ const STRING_RESPONSE = new RegExp(`${RESPONSE}${STRING}</methodResponse>$`);
 const OPENING = new RegExp(`${CALL}<base64>`);
 const CLOSING = '</base64>';
 const ONLY_PARAMETER = `${CLOSING}</value></param></params></methodCall>`;
-/** A longer body is not decoded just to be tested. */
-const STRING_BYTES_MAX = 64 * 1024;
 /** The longest text before the Base64, and after it. */
 const ENVELOPE_BYTES_MAX = 192;
 /** A multiple of four, and short enough for V8's young generation. */
@@ -24,19 +22,19 @@ const PART_CHARS = 64 * 1024;
 
 /** The call of a method with one short string. */
 export function readStringCall(body: Buffer, contentType: string | undefined): MethodCall | null {
-  if (contentType !== 'text/xml' || body.length > STRING_BYTES_MAX) return null;
+  if (contentType !== 'text/xml' || body.length > SLICE_CHARS) return null;
   const [, methodName = '', escaped] = STRING_CALL.exec(body.toString()) ?? [];
-  const text = plainTextOf(escaped);
+  const text = unescaped(escaped);
   return text === null ? null : { methodName, params: [text] };
 }
 
 /** The short string that a method has returned. */
 export function readStringResponse(body: Buffer, contentType: string | undefined): string | null {
-  if (contentType !== 'text/xml; charset=utf-8' || body.length > STRING_BYTES_MAX) return null;
-  return plainTextOf(STRING_RESPONSE.exec(body.toString())?.[1]);
+  if (contentType !== 'text/xml; charset=utf-8' || body.length > SLICE_CHARS) return null;
+  return unescaped(STRING_RESPONSE.exec(body.toString())?.[1]);
 }
 
-function plainTextOf(text: string | undefined): string | null {
+function unescaped(text: string | undefined): string | null {
   if (text === undefined || text.includes(']]>') || indexOfForbidden(text) !== -1) return null;
   const plain = expandReferences(text, 0, text.length);
   return typeof plain === 'string' ? plain : null;
