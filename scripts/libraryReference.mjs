@@ -66,9 +66,10 @@ function condensed(text) {
     .join('\n\n');
 }
 
-/** A type links to the types that it extends, so it need not repeat their properties and methods. */
+/** A type links to the types that it extends, so it need not repeat their properties and methods. `FileMap` is not on the page. */
 function withoutInherited(text) {
   const parts = text
+    .replaceAll(/^(?:#+ Inherited from\s+|Extends )`FileMap\b.*\n/gm, '')
     .split(/^(?=#{1,4} )/m)
     .map((part) => part.replace(/^#### [^]*^#+ Inherited from\s+.*/m, ''))
     .join('')
@@ -136,7 +137,14 @@ try {
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,
-    intentionallyNotExported: ['XmlRpcValue', 'ParsedValue', 'XmlRpcDouble', 'XmlRpcDateTime'],
+    intentionallyNotExported: [
+      'XmlRpcValue',
+      'ParsedValue',
+      'XmlRpcDouble',
+      'XmlRpcDateTime',
+      'Declared',
+      'GivenMembers',
+    ],
     jsDocCompatibility: { defaultTag: false },
     groupOrder: ['The client', 'Classes', 'Functions', 'Type Aliases', 'Interfaces', '*'],
     sort: ['source-order'],

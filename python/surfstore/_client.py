@@ -16,6 +16,7 @@ from ._keeper import Keepers
 from ._keys import Keys
 from ._lease import Lease
 from ._lock import Lock, Wait
+from ._operations import OPERATIONS
 from ._records import Fenced, transact
 from ._transport import Token, Transport
 
@@ -69,6 +70,20 @@ class Client:
     ) -> int:
         """Applies up to 10,000 steps and returns their revision; or none, and raises ConflictError."""
         return await transact(self._connection, steps, lock, note, timeout)
+
+    @blocking
+    async def call(
+        self, operation: str, argument: Json, *, note: str | None = None, timeout: float | None = None
+    ) -> Json:
+        """Makes any call of docs/reference/calls.md, and returns its result. A write takes effect once."""
+        if operation not in OPERATIONS:
+            raise ValueError(f"there is no call {operation!r}; the calls are {', '.join(OPERATIONS)}")
+        path, is_write = OPERATIONS[operation]
+        if not is_write:
+            return await self._connection.call(path, argument, timeout)
+        if "request" in argument:
+            raise ValueError("the client gives each write its request id; omit the member request")
+        return await self._connection.write(path, argument, timeout, note)
 
     def lease(
         self, ttl: float, *, on_lost: Callable[[], object] | None = None, timeout: float | None = None

@@ -56,6 +56,7 @@ class Client:
         self.keys = Keys(client.keys, self._calls)
         self.files = Files(client.files, self._calls)
 
+    call = awaitable(_client.Client.call)
     transact = awaitable(_client.Client.transact)
 
     def lease(

@@ -6,7 +6,7 @@ import { readKind } from '../client/cluster/errorText.js';
 import { isServerErrorStatus, isTransientStatus } from '../client/cluster/failures.js';
 import type { Rotation } from '../client/cluster/rounds.js';
 import type { ServerInfo } from '../client/index.js';
-import { ALL_CHANGES, type AllChangesPage, type Checkpoint } from '../protocol/allChanges.js';
+import type { AllChangesPage, Checkpoint } from '../protocol/allChanges.js';
 import {
   BACKUP_HEADER,
   type BackupReport,
@@ -15,6 +15,7 @@ import {
 } from '../protocol/backupReport.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { LEVEL } from '../protocol/levels.js';
+import { OPERATIONS } from '../protocol/operations/operations.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
@@ -159,7 +160,10 @@ export class BackupSource {
     position: object,
     report: BackupReport | undefined,
   ): Promise<HttpResponse | HttpError> {
-    const request = questionTo(server, ALL_CHANGES.path, { ...position, timeout_ms: POLL_READ_MS });
+    const request = questionTo(server, OPERATIONS.getAllChanges.path, {
+      ...position,
+      timeout_ms: POLL_READ_MS,
+    });
     const headers = { ...request.headers, ...(report && { [BACKUP_HEADER]: encodeBackupReport(report) }) };
     return this.ask({ ...request, headers, bodyBytesMax: () => Infinity }, this.pollSilenceMs);
   }

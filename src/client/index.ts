@@ -1,5 +1,5 @@
 /**
- * {@link connect} returns one client for keys, files, locks, leases and undo. Most programs need nothing else. Three
+ * {@link connect} returns one client for keys, files, locks, leases, undo and operating a cluster. Programs need nothing else. Three
  * lower-level clients correspond to the calls on the wire:
  *
  * - {@link KeyValueClient} stores JSON values under keys.
@@ -28,7 +28,8 @@
  * @module surfstore
  */
 // The reference lists the exports in this order.
-export { SurfStoreClient, type NamedUpdate } from './calls/surfStoreClient.js';
+export { SurfStoreClient } from './calls/surfStoreClient.js';
+export type { NamedUpdate } from './api/fileMap.js';
 export {
   KeyValueClient,
   type KeyValueClientOptions,
@@ -56,6 +57,8 @@ export {
 } from './cluster/errors.js';
 export type { WatchBatch } from './api/feed.js';
 export type { Files, FileContent } from './api/files.js';
+export type { Cluster } from './api/cluster.js';
+export type { Tokens } from './api/tokens.js';
 export type { Keys, KeyEntry, SetOptions } from './api/keys.js';
 export type { ServerInfo } from './cluster/leaderFinder.js';
 export type { Lease } from './api/lease.js';
@@ -97,6 +100,8 @@ export type {
   LeaseInfo,
   LeasePage,
 } from '../protocol/history.js';
+export type { OperationName, ArgumentOf, ResultOf } from '../protocol/operations/operations.js';
+export type { TokenRecord, ListedToken, TokenList } from '../protocol/tokens.js';
 export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
 export type {
   NameSpace,

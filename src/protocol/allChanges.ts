@@ -3,8 +3,6 @@
 import type { Attribution } from './authors.js';
 import type { NamedRecord, NameSpace } from './records.js';
 
-export const ALL_CHANGES = { name: 'getallchanges', path: '/history/changes' } as const;
-
 /** The record that a change has written. */
 export type ChangeRecord = NamedRecord &
   Attribution & {

@@ -12,7 +12,7 @@ export interface ListingQuery<Of extends NameSpace = NameSpace> {
   readonly archive?: ArchiveUse | undefined;
 }
 
-/** The library's `MetadataClient`, or its counterpart in the dashboard. */
+/** The library's `RecordCalls`, or its counterpart in the dashboard. */
 export interface RecordReader {
   getChanges<Of extends NameSpace>(
     query: ListingQuery<Of> & {

@@ -14,16 +14,6 @@ export interface TokenRecord {
   readonly expires_at?: number;
 }
 
-/** `POST /tokens/add`, which answers `{applied: true}`. A digest that the cluster has is replaced, and one that it has revoked stays revoked. */
-export interface AddTokensRequest {
-  readonly tokens: readonly TokenRecord[];
-}
-
-/** `POST /tokens/remove` revokes these digests for ever, whether the cluster or a file has them. */
-export interface RemoveTokensRequest {
-  readonly digests: readonly string[];
-}
-
 /** A token of the cluster, or a line of the servers' files. */
 export interface ListedToken extends Omit<TokenRecord, 'digest'> {
   /** Absent for the line with `*`, whose name is `*`, and for the line of a certificate. */

@@ -21,7 +21,7 @@ export class NothingFoundError extends RevertError {}
 
 type Blocks = AsyncIterable<Uint8Array>;
 
-/** The calls of the library's `MetadataClient` that a revert makes. */
+/** The calls of the library's `RecordCalls` that a revert makes. */
 interface RevertClient extends RecordReader {
   getRecords(
     names: Partial<Record<NameSpace, readonly string[]>> & { readonly at?: Moment | undefined },

@@ -14,7 +14,7 @@ export const STUCK_MS_MAX = 10_000;
 /** Within a shorter time, no client gives up and writes a newer version. */
 const NOTICEABLE_MS = 500;
 
-const TOO_MANY_REQUESTS =
+export const TOO_MANY_REQUESTS =
   'other large requests came first, and the server is still busy with them; try again later';
 const HEAP_TOO_SMALL =
   "the server's heap has no room for a request of this size now; send it again, split it, or give the server a larger heap";

@@ -92,6 +92,16 @@ describe('the source tree', () => {
     expect(upward.filter((line) => line.includes('-> src/client/'))).to.deep.equal([]);
   });
 
+  it('uses connect() in src, and never the three classes of client/calls', () => {
+    const importing = modules.filter(
+      ({ file, uses }) =>
+        file.startsWith('src/') && uses.some((use) => use.file.startsWith('src/client/calls/')),
+    );
+    expect(importing.map(({ file }) => file)).to.deep.equal(['src/client/index.ts']);
+    const named = /^import [^;]*\b(?:SurfStore|KeyValue|Metadata)Client\b[^;]* from /m;
+    expect(pathsMatching(named).filter((path) => path.startsWith('src/'))).to.deep.equal([]);
+  });
+
   it('imports the server only in the commands that run a server or work on its files', () => {
     const importing = modules.filter(
       ({ file, uses }) =>

@@ -58,6 +58,16 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     expect(await b.call('keys.getJson', [p])).to.deep.equal({ port: 5432 });
   },
 
+  async 'call makes any operation by its name'(a, b, p) {
+    const { revision } = await a.call<{ revision: number }>('call', [
+      'transact',
+      { steps: [{ key: p, value: 1 }] },
+    ]);
+    const { keys } = await b.call<{ keys: object[] }>('call', ['getRecords', { keys: [p] }]);
+    expect(keys[0]).to.include({ name: p, revision, value: 1 });
+    expect(await a.failure('call', ['getrecord', {}])).to.equal('usage');
+  },
+
   async 'conditions hold, and update keeps the time to live'(a, b, p) {
     const revision = await a.call<number>('keys.set', [p, 'a'], { ifRevision: 0, ttlMs: 60_000 });
     expect(await b.failure('keys.set', [p, 'b'], { ifRevision: 0 })).to.equal('conflict');

@@ -4,9 +4,7 @@ import { Cluster, LONG_TIMEOUT_MS, atEnd, stopEverything, temporaryFile } from '
 import { outcomeOf, RawGrpc } from '../../lab/cluster/rawGrpc.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { addTokens, listTokens, removeTokens } from '../../src/client/calls/tokenCalls.js';
-import { Connection } from '../../src/client/cluster/connection.js';
-import { MetadataClient } from '../../src/client/index.js';
+import { MetadataClient, connect, type Client } from '../../src/client/index.js';
 import type { ServerSample } from '../../src/protocol/sample.js';
 import { digestOfToken } from '../../src/util/tokenDigest.js';
 import { GRPC } from '../../src/wire/grpc/status.js';
@@ -19,7 +17,7 @@ const DAY_MS = 24 * 60 * 60 * 1000;
 
 describe('the tokens of a cluster', () => {
   let cluster: Cluster;
-  let operator: Connection;
+  let operator: Client;
 
   before(async () => {
     const lines = [
@@ -31,19 +29,19 @@ describe('the tokens of a cluster', () => {
     const file = temporaryFile('tokens', lines.join('\n'));
     chmodSync(file, 0o600);
     cluster = await Cluster.start(3, { flags: ['--etcd', '--tokens', file], durable: true, inProcess: true });
-    operator = new Connection({ servers: cluster.servers, token: PEER, deadlineMs: LONG_TIMEOUT_MS });
+    operator = connect({ servers: cluster.servers, token: PEER, deadlineMs: LONG_TIMEOUT_MS });
     atEnd(() => operator.close());
   });
   after(stopEverything);
 
   async function add(name: string, permissions = 'write', expires_at?: number): Promise<string> {
     const token = newToken();
-    await addTokens(operator, [
+    await operator.tokens.add([
       { digest: digestOfToken(token), name, permissions, ...(expires_at !== undefined && { expires_at }) },
     ]);
     return token;
   }
-  const revoke = (token: string): Promise<void> => removeTokens(operator, [digestOfToken(token)]);
+  const revoke = (token: string): Promise<void> => operator.tokens.remove([digestOfToken(token)]);
 
   /** The status and the body; the status is 0 if the connection was cut. */
   async function ask(id: number, token: string, line: string, body?: object): Promise<string> {
@@ -110,7 +108,7 @@ describe('the tokens of a cluster', () => {
       );
     }
     await revoke(token);
-    await addTokens(operator, [{ digest: digestOfToken(token), name: 'again', permissions: 'write' }]);
+    await operator.tokens.add([{ digest: digestOfToken(token), name: 'again', permissions: 'write' }]);
     for (const id of cluster.ids) {
       expect(await settled(id, token, 'GET /values/k')).to.match(/^401 .*was revoked/);
       const login = await new RawGrpc(cluster.port(id)).call('Auth/Authenticate', { password: token });
@@ -238,11 +236,11 @@ describe('the tokens of a cluster', () => {
     await settled(2, token, 'GET /keys');
     await revoke(IN_FILE);
     await cluster.takeDown(2);
-    expect((await listTokens(operator)).unanswered).to.include(2);
+    expect((await operator.tokens.list()).unanswered).to.include(2);
     await cluster.restart(2);
     const { tokens, replicated } = await until(
       'all servers answer',
-      () => listTokens(operator).then((list) => (list.unanswered.length === 0 ? list : undefined)),
+      () => operator.tokens.list().then((list) => (list.unanswered.length === 0 ? list : undefined)),
       LONG_TIMEOUT_MS,
     );
     const named = (name: string): (typeof tokens)[number] | undefined =>
@@ -285,8 +283,7 @@ describe('the tokens of a cluster', () => {
 
   it('get a bounded number of series in the metrics', async () => {
     const tokens = Array.from({ length: 250 }, () => newToken());
-    await addTokens(
-      operator,
+    await operator.tokens.add(
       tokens.map((token, at) => ({ digest: digestOfToken(token), name: `n${at}`, permissions: 'read' })),
     );
     for (const token of tokens) await settled(1, token, 'GET /livez');

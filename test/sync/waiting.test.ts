@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { ClientError, SurfStoreClient } from '../../src/client/index.js';
+import { ClientError, type Client, connect } from '../../src/client/index.js';
 import { errorTable } from '../../src/protocol/errors.js';
 import { askWhyWaiting, reasonToWait, type ServerReport } from '../../src/sync/remote/waiting.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
@@ -37,7 +37,7 @@ describe('the reason for which a sync waits', () => {
       return method === 'surfstore.isLeader';
     });
     const servers = [{ id: 0, host: '127.0.0.1', port: server.port }];
-    const client = new SurfStoreClient({ servers });
+    const client = connect({ servers });
     try {
       return await askWhyWaiting(client, servers, 30_000);
     } finally {
@@ -55,7 +55,7 @@ describe('the reason for which a sync waits', () => {
           ? Promise.resolve(follower(0, 2))
           : Promise.reject(new ClientError('unreachable', unresolved.message, 'notDone', unresolved)),
     };
-    expect(await askWhyWaiting(client as unknown as SurfStoreClient, servers, 30_000)).to.include(
+    expect(await askWhyWaiting({ cluster: client } as unknown as Client, servers, 30_000)).to.include(
       'server 2 leads, but this machine cannot resolve or reach container1:9001, container2:9001 ',
     );
   });

@@ -7,7 +7,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connection } from '../../../src/client/cluster/connection.js';
 import { FileContents } from '../../../src/cli/shared/fileContents.js';
-import { MetadataClient, SurfStoreClient } from '../../../src/client/index.js';
+import { Client } from '../../../src/client/api/connect.js';
+import { MetadataClient } from '../../../src/client/index.js';
 import { revertStore } from '../../../src/client/api/revertStore.js';
 import { readClusterFile } from '../../../src/config/clusterFile.js';
 import { SYNC_BLOCK_BYTES } from '../../../src/protocol/blocks.js';
@@ -73,7 +74,7 @@ async function revertTrees(
   const config = readClusterFile(cluster.configFile);
   const connection = cluster.connect(Connection, { deadlineMs: LONG_TIMEOUT_MS });
   const client = new MetadataClient(connection);
-  const session = { cluster: config, connection, client: new SurfStoreClient(connection) };
+  const session = { cluster: config, connection, client: new Client(connection) };
   const contents = new FileContents(session, LONG_TIMEOUT_MS);
   await client.keepHistory({ files_bytes: HISTORY_BYTES });
   const trials = Array.from(

@@ -1,7 +1,5 @@
 import assert from 'node:assert/strict';
-import { addTokens, removeTokens } from '../../../src/client/calls/tokenCalls.js';
-import { Connection } from '../../../src/client/cluster/connection.js';
-import { MetadataClient } from '../../../src/client/index.js';
+import { connect } from '../../../src/client/index.js';
 import { digestOfToken } from '../../../src/util/tokenDigest.js';
 import { atEnd } from '../../cluster/cluster.js';
 import { LoadRunner } from '../../cluster/loadRunner.js';
@@ -25,9 +23,8 @@ export const tokens: Workload = {
   isSolitary: true,
   prepare: ({ plan }) => (plan.secure ? undefined : 'it needs --secure'),
   start(bed, prng) {
-    const operator = new Connection(bed.access.clientOptions('peer'));
+    const operator = connect(bed.access.clientOptions('peer'));
     atEnd(() => operator.close());
-    const store = new MetadataClient(operator);
     const calls = new TokenCalls(bed);
     const { counts } = calls;
     const runner = new LoadRunner({
@@ -40,7 +37,7 @@ export const tokens: Workload = {
     runner.start(() => async (round) => {
       calls.check();
       const next = { token: newToken(), key: `tokens/watched/${round}`, isRevoking: false };
-      await addTokens(operator, [
+      await operator.tokens.add([
         { digest: digestOfToken(next.token), name: 'rotating', permissions: 'write' },
       ]);
       counts.added += 1;
@@ -48,10 +45,10 @@ export const tokens: Workload = {
       const oldest = held.push(next) > HELD_TOKENS ? held.shift() : undefined;
       if (oldest === undefined) return;
       oldest.isRevoking = true;
-      await removeTokens(operator, [digestOfToken(oldest.token)]);
+      await operator.tokens.remove([digestOfToken(oldest.token)]);
       counts.revoked += 1;
       calls.useRevoked(oldest);
-      await store.transact([{ key: oldest.key, value: SECRET }]);
+      await operator.call('transact', { steps: [{ key: oldest.key, value: SECRET }] });
     });
     return {
       runner,
@@ -62,12 +59,9 @@ export const tokens: Workload = {
         await runner.end();
         // This ends the remaining watches.
         for (const each of held) each.isRevoking = true;
-        await removeTokens(
-          operator,
-          held.map(({ token }) => digestOfToken(token)),
-        );
+        await operator.tokens.remove(held.map(({ token }) => digestOfToken(token)));
         await calls.end();
-        const { records } = await store.getChanges({ of: 'keys', prefix: 'tokens/forbidden/' });
+        const { records } = await operator.call('getChanges', { of: 'keys', prefix: 'tokens/forbidden/' });
         assert.deepEqual(records, [], 'a write with a revoked token has taken effect');
         assert.ok(
           counts.accepted > 0 && counts.refused > 0 && counts.watches > 0,

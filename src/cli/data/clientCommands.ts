@@ -1,5 +1,5 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type FileInfo, type Moment, SurfStoreClient } from '../../client/index.js';
+import type { FileInfo, Moment } from '../../client/index.js';
 import { requireCarried } from '../../client/cluster/values.js';
 import { serverOf } from '../../config/clusterFile.js';
 import { isTombstone } from '../../protocol/hashLists.js';
@@ -11,13 +11,12 @@ import {
   type Session,
   clientCommand,
   print,
-  withClientOf,
   terminalText,
   warn,
   suggest,
   writeCommand,
-  type ClientFlags,
   UsageError,
+  withClient,
 } from '../shared/command.js';
 import { getFile, listFiles } from '../shared/fileListing.js';
 import { givenHashes, type ValueFlags } from '../shared/givenValues.js';
@@ -76,7 +75,7 @@ export function fileCommands(program: Command): void {
       withClient(config, flags, async (session) => {
         if (!/^-?\d{1,15}$/.test(version))
           throw new UsageError(`VERSION must be a whole number, got ${version}`);
-        const applied = await session.client.updateFile(
+        const applied = await session.client.fileMap.updateFile(
           name,
           Number(version),
           await givenHashes(texts, flags, config),
@@ -99,7 +98,7 @@ export function fileCommands(program: Command): void {
     .action((config: string, name: string, flags: { timeout: number; server?: string }) =>
       withClient(config, flags, async (session) => {
         const server = await serverFor(flags.server ?? 'leader', session);
-        print(String(await session.client.versionAt(server, name)));
+        print(String(await session.client.fileMap.versionAt(server, name)));
       }),
     );
 }
@@ -110,7 +109,7 @@ export function faultCommands(program: Command): void {
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
       withClient(config, { timeout }, async (session) => {
         const id = await serverFor(which, session);
-        await callHook(id, session.client.crash(id));
+        await callHook(id, session.client.cluster.crash(id));
         print(`server ${id} is crashed`);
       }),
     );
@@ -125,7 +124,7 @@ export function faultCommands(program: Command): void {
         const servers = which === 'all' ? cluster.servers : [serverOf(cluster, which)];
         const failures: string[] = [];
         for (const { id } of servers) {
-          await callHook(id, client.restore(id)).then(
+          await callHook(id, client.cluster.restore(id)).then(
             () => print(`server ${id} is up`),
             (error: unknown) => failures.push(messageOf(error)),
           );
@@ -145,16 +144,8 @@ async function callHook(server: number, call: Promise<void>): Promise<void> {
   }
 }
 
-function withClient(
-  config: string,
-  flags: ClientFlags,
-  action: (session: Session<SurfStoreClient>) => Promise<void>,
-): Promise<void> {
-  return withClientOf(SurfStoreClient, config, flags, action);
-}
-
-async function serverFor(which: string, { cluster, client }: Session<SurfStoreClient>): Promise<number> {
-  return which === 'leader' ? (await client.findLeader()).id : serverOf(cluster, which).id;
+async function serverFor(which: string, { cluster, client }: Session): Promise<number> {
+  return which === 'leader' ? (await client.cluster.findLeader()).id : serverOf(cluster, which).id;
 }
 
 /** @throws InvalidArgumentError if XML-RPC cannot carry the text unchanged */

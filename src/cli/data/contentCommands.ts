@@ -5,7 +5,7 @@ import { devNull } from 'node:os';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
 import { FILE_BYTES_MAX, splitContent } from '../../client/api/contents.js';
-import { type Moment, SurfStoreClient } from '../../client/index.js';
+import type { Moment } from '../../client/index.js';
 import { codeOf, messageOf } from '../../util/errors.js';
 import { counted } from '../../util/format.js';
 import { standardInput, treatOutputAs } from '../../process/stdio.js';
@@ -17,9 +17,9 @@ import {
   print,
   printBytes,
   terminalText,
-  withClientOf,
   type ClientFlags,
   UsageError,
+  withClient,
 } from '../shared/command.js';
 import { keepPrivate } from './privateFile.js';
 import { carried } from './clientCommands.js';
@@ -95,7 +95,7 @@ export function withContents(
   flags: ClientFlags,
   action: (contents: FileContents) => Promise<void>,
 ): Promise<void> {
-  return withClientOf(SurfStoreClient, config, flags, async (session) => {
+  return withClient(config, flags, async (session) => {
     const contents = new FileContents(session, flags.timeout);
     try {
       await action(contents);

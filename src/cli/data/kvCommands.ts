@@ -1,13 +1,7 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { revisionMismatch } from '../../client/cluster/errors.js';
-import {
-  type KeyPage,
-  type KeyStep,
-  KeyValueClient,
-  MetadataClient,
-  type Moment,
-} from '../../client/index.js';
+import type { KeyPage, KeyStep, Moment, Client } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { listRecords } from '../../protocol/pagedReads.js';
 import { plainTextOf } from '../../protocol/records.js';
@@ -22,16 +16,15 @@ import {
   printBytes,
   printJsonLines,
   terminalText,
-  withClientOf,
   writeCommand,
   type ClientFlags,
   UsageError,
+  withClient,
 } from '../shared/command.js';
 import { givenItem, givenPlainValue, givenValue, intact, type ValueFlags } from '../shared/givenValues.js';
 import { noSuchKey } from '../shared/hints.js';
 import { parseLeaseId, withLeaseHint, type GivenLease } from './leaseCommand.js';
 import { atOption, missingAt } from '../shared/moment.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 
 interface Flags extends ValueFlags, ClientFlags {
   readonly revision?: boolean;
@@ -110,7 +103,7 @@ function writeCommands(kv: Command): void {
       const value = await givenValue(texts, flags, config);
       const { ifRevision, ttl } = flags;
       if (ifRevision === undefined && ttl === undefined)
-        await withClientOf(KeyValueClient, config, flags, ({ client }) => client.put(key, value));
+        await withClient(config, flags, ({ client }) => client.jsonKeys.write('put', key, value));
       else await transactOn(config, flags, { key, value, ...(ttl === undefined ? {} : { ttl_ms: ttl }) });
     });
   writeCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
@@ -120,7 +113,7 @@ function writeCommands(kv: Command): void {
     .action(async (config: string, key: string, text: string, flags: Flags) => {
       intact(key, 'the key');
       const item = givenItem(text, flags);
-      await withClientOf(KeyValueClient, config, flags, ({ client }) => client.append(key, item));
+      await withClient(config, flags, ({ client }) => client.jsonKeys.write('append', key, item));
     });
 }
 
@@ -131,7 +124,7 @@ function listCommand(kv: Command): void {
     .option('--limit <count>', 'at most this many keys (default: all)', parseCount)
     .option('--json', 'write each key as a JSON string, so that a key with a line break stays on one line')
     .action((config: string, prefix: string, flags: ListFlags) =>
-      withClientOf(KeyValueClient, config, flags, ({ client }) => printKeys(client, prefix, flags)),
+      withClient(config, flags, ({ client }) => printKeys(client, prefix, flags)),
     );
 }
 
@@ -146,12 +139,14 @@ function deleteCommand(kv: Command): void {
       if (all ? !prefix : prefix && key === '')
         throw new UsageError("to delete every key, give the empty prefix '' with both --prefix and --all");
       if (prefix)
-        return withMetadataClient(config, flags, async (client) =>
-          print(`deleted ${counted(await client.deletePrefix(key, { all }), 'key')}`),
+        return withClient(config, flags, async ({ client }) =>
+          print(
+            `deleted ${counted((await client.call('deletePrefix', { prefix: key, all })).deleted, 'key')}`,
+          ),
         );
       if (flags.ifRevision !== undefined) return transactOn(config, flags, { key, delete: true });
-      return withClientOf(KeyValueClient, config, flags, async (session) => {
-        if (!(await session.client.delete(key))) throw await noSuchKey(session, key, 'rm');
+      return withClient(config, flags, async (session) => {
+        if (!(await session.client.jsonKeys.delete(key))) throw await noSuchKey(session, key, 'rm');
       });
     });
 }
@@ -173,8 +168,8 @@ function condition(): Option {
 }
 
 function printRecord(config: string, key: string, { timeout, at, revision, raw }: Flags): Promise<void> {
-  return withClientOf(MetadataClient, config, { timeout }, async (session) => {
-    const [record] = (await session.client.getRecords({ keys: [key], at })).keys;
+  return withClient(config, { timeout }, async (session) => {
+    const [record] = (await session.client.call('getRecords', { keys: [key], at })).keys;
     if (record === undefined || 'removed' in record)
       throw at === undefined ? await noSuchKey(session, key, 'cat') : missingAt('keys', key, at);
     const { value, encoding } = record;
@@ -191,8 +186,8 @@ function printRecord(config: string, key: string, { timeout, at, revision, raw }
 }
 
 function printPrefix(config: string, prefix: string, { timeout, at }: Flags): Promise<void> {
-  return withMetadataClient(config, { timeout }, async (client) => {
-    const { records } = await listRecords(client, { of: 'keys', prefix, at });
+  return withClient(config, { timeout }, async ({ client }) => {
+    const { records } = await listRecords(client.records, { of: 'keys', prefix, at });
     treatOutputAs('stream');
     await printJsonLines([...records.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
   });
@@ -204,7 +199,7 @@ function transactOn(
   { timeout, note, ifRevision, ttl, lease }: Flags,
   step: KeyStep,
 ): Promise<void> {
-  return withMetadataClient(config, { timeout, note }, async (client) => {
+  return withClient(config, { timeout, note }, async ({ client }) => {
     const outcome = await withLeaseHint(
       lease,
       client.transact([ifRevision === undefined ? step : { ...step, ifRevision }]),
@@ -216,11 +211,15 @@ function transactOn(
 
 const PAGE_KEYS = 1_000;
 
-async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlags): Promise<void> {
+async function printKeys(client: Client, prefix: string, flags: ListFlags): Promise<void> {
   treatOutputAs('stream');
   let left = flags.limit ?? Infinity;
   for (let after: string | null = flags.after ?? ''; after !== null && left > 0;) {
-    const { keys, next }: KeyPage = await client.list({ prefix, after, limit: Math.min(left, PAGE_KEYS) });
+    const { keys, next }: KeyPage = await client.jsonKeys.list({
+      prefix,
+      after,
+      limit: Math.min(left, PAGE_KEYS),
+    });
     const broken = flags.json === true ? undefined : keys.find((key) => /[\r\n]/.test(key));
     // A script would mistake the lines of a key with a line break for other keys, and might delete those.
     if (broken !== undefined && !process.stdout.isTTY)

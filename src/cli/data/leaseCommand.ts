@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
-import { isLeaseNotFound, type LeaseInfo, type MetadataClient } from '../../client/index.js';
+import { isLeaseNotFound, type LeaseInfo, type Client } from '../../client/index.js';
 import { RENEWAL_SHARE } from '../../client/api/keepAlive.js';
 import { isLeaseId } from '../../protocol/history.js';
 import { messageOf } from '../../util/errors.js';
@@ -16,8 +16,8 @@ import {
   terminalText,
   writeCommand,
   type ClientFlags,
+  withClient,
 } from '../shared/command.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import { table } from '../shared/table.js';
 
 interface Flags {
@@ -40,34 +40,36 @@ export function leaseCommand(program: Command): void {
   clientCommand(lease, 'grant', 'create a lease, and print its id for kv set --lease')
     .argument('<ttl>', 'its time to live, from 1s to 24h', parseTimeToLive)
     .action((config: string, ttlMs: number, { timeout }: Flags) =>
-      withMetadataClient(config, { timeout }, async (client) => print((await client.grantLease(ttlMs)).id)),
+      withClient(config, { timeout }, async ({ client }) =>
+        print((await client.records.grantLease(ttlMs)).id),
+      ),
     );
   clientCommand(lease, 'keep-alive', 'renew a lease until stopped; exits with 1 if the lease has ended')
     .argument('<id>', ID_HELP, parseLeaseId)
     .option('--once', 'renew the lease once, and exit')
     .action((config: string, given: GivenLease, { timeout, once }: Flags) =>
-      withMetadataClient(config, { timeout }, async (client) => {
+      withClient(config, { timeout }, async ({ client }) => {
         const { id, text } = given;
-        const { ttl_ms: ttlMs } = await withLeaseHint(given, client.renewLease(id));
+        const { ttl_ms: ttlMs } = await withLeaseHint(given, client.call('renewLease', { id }));
         print(`renewed lease ${text} for ${ttlMs / 1_000}s`);
         while (once !== true) {
           await sleep(ttlMs * RENEWAL_SHARE);
           // A lease outlasts an outage of the cluster, so only the servers can tell that it has ended.
-          await client.renewLease(id, { deadlineMs: Number.POSITIVE_INFINITY });
+          await client.call('renewLease', { id }, { deadlineMs: Number.POSITIVE_INFINITY });
         }
       }),
     );
   writeCommand(lease, 'revoke', 'end a lease, and delete its keys')
     .argument('<id>', ID_HELP, parseLeaseId)
     .action((config: string, given: GivenLease, flags: ClientFlags) =>
-      withMetadataClient(config, flags, async (client) =>
-        print(`deleted ${counted(await withLeaseHint(given, client.revokeLease(given.id)), 'key')}`),
+      withClient(config, flags, async ({ client }) =>
+        print(`deleted ${counted(await withLeaseHint(given, client.records.revokeLease(given.id)), 'key')}`),
       ),
     );
   addOutputFlags(clientCommand(lease, 'list', 'list the leases, or one lease with its keys'))
     .argument('[id]', ID_HELP, parseLeaseId)
     .action((config: string, given: GivenLease | undefined, { timeout, output }: Flags) =>
-      withMetadataClient(config, { timeout }, async (client) => {
+      withClient(config, { timeout }, async ({ client }) => {
         const leases = await withLeaseHint(given, listLeases(client, given?.id));
         if (output === 'json') await printJsonLines(leases);
         else if (leases.length > 0) print(table(['ID', 'TTL', 'LEFT', 'KEYS'], leases.map(leaseRow)));
@@ -105,10 +107,10 @@ export async function withLeaseHint<T>(given: GivenLease | undefined, call: Prom
   }
 }
 
-async function listLeases(client: MetadataClient, id: string | undefined): Promise<LeaseInfo[]> {
+async function listLeases(client: Client, id: string | undefined): Promise<LeaseInfo[]> {
   const all: LeaseInfo[] = [];
   for (;;) {
-    const { leases, more } = await client.getLeases({ id, after: all.at(-1)?.id });
+    const { leases, more } = await client.call('getLeases', { id, after: all.at(-1)?.id });
     pushAll(all, leases);
     if (!more) return all;
   }

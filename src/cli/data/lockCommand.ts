@@ -1,8 +1,6 @@
 import { hostname } from 'node:os';
 import { Option, type Command } from 'commander';
-import { acquireFairLock } from '../../client/api/fairLock.js';
-import { RecordCalls } from '../../client/api/recordCalls.js';
-import { type KeyRecord, type Lock, MetadataClient } from '../../client/index.js';
+import type { KeyRecord, Lock, Client } from '../../client/index.js';
 import { isTimeout } from '../../client/cluster/errors.js';
 import { shown } from '../../config/savedText.js';
 import { onEachStopSignal } from '../../process/signals.js';
@@ -10,11 +8,10 @@ import { messageOf } from '../../util/errors.js';
 import {
   CommandError,
   parseTimeToLive,
-  type Session,
   UsageError,
   warn,
-  withClientOf,
   writeCommand,
+  withClient,
 } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
 import { ChildCommand, exitAs } from './child/childCommand.js';
@@ -54,12 +51,12 @@ export function lockCommand(program: Command): void {
       // In `lock -- KEY -- COMMAND`, the first `--` escapes the key.
       const words = rest[0] === '--' ? rest.slice(1) : rest;
       if (words.length === 0) throw new UsageError('the command is missing after --');
-      return withClientOf(MetadataClient, config, flags, (session) => runLocked(session, key, words, flags));
+      return withClient(config, flags, ({ client }) => runLocked(client, key, words, flags));
     });
 }
 
 async function runLocked(
-  { connection, client }: Session<MetadataClient>,
+  client: Client,
   key: string,
   words: readonly string[],
   { ttl, wait, value: given }: LockFlags,
@@ -67,7 +64,7 @@ async function runLocked(
   const command = new ChildCommand(words);
   const onWait = waitExplainer(key);
   // This read also reports a cluster that is down, which a lock would wait for.
-  const [holder] = (await client.getRecords({ keys: [key] })).keys;
+  const [holder] = (await client.call('getRecords', { keys: [key] })).keys;
   if (holder !== undefined && !('removed' in holder)) onWait(holder);
 
   const waiting = new AbortController();
@@ -77,14 +74,7 @@ async function runLocked(
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
   const value = given ?? `${hostname()} ${process.pid}`;
   const attempt = (deadlineMs: number | undefined): Promise<Lock> =>
-    acquireFairLock(new RecordCalls(connection), key, {
-      ttlMs: ttl,
-      value,
-      signal,
-      onWait,
-      onRenewal,
-      deadlineMs,
-    });
+    client.lock(key, { ttlMs: ttl, value, signal, onWait, onRenewal, deadlineMs });
   let lock: Lock;
   try {
     lock = await acquire(attempt, key, wait);

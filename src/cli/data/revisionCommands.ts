@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { Client } from '../../client/api/connect.js';
+import type { Client } from '../../client/api/connect.js';
 import {
   type JsonValue,
   type Step,
@@ -11,12 +11,11 @@ import { messageOf } from '../../util/errors.js';
 import {
   CommandError,
   print,
-  withClientOf,
   writeCommand,
   type ClientFlags,
   UsageError,
+  withClient,
 } from '../shared/command.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import { newFileName } from './contentCommands.js';
 import { givenJsonOrLines } from '../shared/givenValues.js';
 
@@ -33,7 +32,7 @@ export function revisionCommands(program: Command): void {
         ...options
       } = transactionIn(await givenJsonOrLines(flags.file, config));
       const limited = timeout === undefined ? flags : { ...flags, timeout, isTimeoutDefault: false };
-      await withMetadataClient(config, limited, async (client) => {
+      await withClient(config, limited, async ({ client }) => {
         const outcome = await client.transact(steps, options);
         print(JSON.stringify(outcome));
         if (!outcome.applied)
@@ -44,7 +43,7 @@ export function revisionCommands(program: Command): void {
     .argument('<old>', 'name of the file')
     .argument('<new>', 'its new name', newFileName)
     .action((config: string, from: string, to: string, flags: ClientFlags) =>
-      withClientOf(Client, config, flags, ({ client }) => rename(client, from, to)),
+      withClient(config, flags, ({ client }) => rename(client, from, to)),
     );
 }
 

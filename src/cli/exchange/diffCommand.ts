@@ -4,7 +4,7 @@ import type { FoundBackup } from '../../backup/backupAt.js';
 import { backupPast } from '../../backup/backupPast.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
 import { readContent } from '../../client/api/contents.js';
-import { ClientError, MetadataClient, type Moment } from '../../client/index.js';
+import { ClientError, type Moment } from '../../client/index.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import {
   type FileRecord,
@@ -178,8 +178,8 @@ async function readOtherSide(
 }
 
 async function readCluster(contents: FileContents, scope: Scope, at?: Moment): Promise<Source> {
-  const client = new MetadataClient(contents.session.connection);
-  const { records, revision } = await listCluster(client, scope, at, await archiveUseAt(client, at));
+  const { client } = contents.session;
+  const { records, revision } = await listCluster(client.records, scope, at, await archiveUseAt(client, at));
   return toSide(contents, records, at === undefined ? 'the cluster' : `revision ${revision}`);
 }
 

@@ -5,7 +5,6 @@ import { separatorProblem, siblingProblem } from '../../protocol/prefixes.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import type { Listing, RecordReader } from '../../protocol/pagedReads.js';
 import { type KeyRecord, liveRecord } from '../../protocol/records.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import { refuseMistakenCluster } from '../shared/clusterArgument.js';
 import {
   clientCommand,
@@ -15,6 +14,7 @@ import {
   printJsonLines,
   refuseIf,
   warn,
+  withClient,
 } from '../shared/command.js';
 import { atOption } from '../shared/moment.js';
 import { beginExport, endExport } from './exportOutput.js';
@@ -84,9 +84,9 @@ async function exportKeys(config: string, prefix: string, flags: Flags, command:
   };
   if (fromBackup !== undefined)
     return exportRecords(listBackup(await openBackup(fromBackup, false, at), scope), 'the backup');
-  return withMetadataClient(config, flags, async (client) =>
+  return withClient(config, flags, async ({ client }) =>
     exportRecords(
-      (await listCluster(refusingDoubt(client), scope, at, await archiveUseAt(client, at))).records,
+      (await listCluster(refusingDoubt(client.records), scope, at, await archiveUseAt(client, at))).records,
       'the cluster',
     ),
   );

@@ -18,6 +18,7 @@ import { createPatch, printPatch, type Side } from './patches.js';
 type Verb = 'add' | 'change' | 'delete';
 
 const PAST_TENSE: Readonly<Record<Verb, string>> = { add: 'added', change: 'changed', delete: 'deleted' };
+const NO_UNDO = { canUndo: false, advice: '' };
 
 interface ImportMode {
   /** Whether the file holds settings, of which a part is a state that nobody has reviewed. */
@@ -176,24 +177,24 @@ export class ImportRun {
     for (const name of unknown)
       if (this.verbOf(name) === 'delete') warn(`may have deleted ${JSON.stringify(name)}`);
     const to = ledger.undoTarget(before?.revision);
-    const undo = to === undefined ? '' : await this.adviseUndo(ledger, to, before);
-    ledger.warnOfUnknown(undo.startsWith(TO_UNDO));
+    const { canUndo, advice } = to === undefined ? NO_UNDO : await this.adviseUndo(ledger, to, before);
+    ledger.warnOfUnknown(canUndo);
     const counts = this.summarize(written, (verb) => PAST_TENSE[verb]);
-    printSurely(counts + (unknown.length === 0 ? '' : `, ${unknown.length} unknown`) + undo);
+    printSurely(counts + (unknown.length === 0 ? '' : `, ${unknown.length} unknown`) + advice);
   }
 
   private async adviseUndo(
     ledger: WriteLedger,
     to: number,
     before: HistoryStatus | undefined,
-  ): Promise<string> {
+  ): Promise<typeof NO_UNDO> {
     const name = findCommonPrefix([...this.written, ...ledger.unknown]);
     // A cluster that no longer answers may still have its history.
     const now = await historyFor(this.store.client, { prefix: name }).catch(() => undefined);
     const history = (now ?? before)?.keys;
-    if (history?.bytes_max === 0) return '';
+    if (history?.bytes_max === 0) return NO_UNDO;
     if (((now?.keys.archive ?? history)?.oldest ?? 0) > to)
-      return '; the history of keys is too small to undo this import';
+      return { canUndo: false, advice: '; the history of keys is too small to undo this import' };
     if (history !== undefined && history.bytes > history.bytes_max)
       warn('warning: the history of keys is over its budget, so the undo may work only until the next write');
     if (now !== undefined && !(await this.mayRead(name)))
@@ -201,7 +202,8 @@ export class ImportRun {
         `warning: this token does not cover ${JSON.stringify(name)}; run the undo with one that does, or once for each of this token's prefixes in its place`,
       );
     const { isCommit: isAtomic, transactionKeys } = this.mode;
-    return TO_UNDO + ledger.undoLine({ of: 'keys', name, isPrefix: true, isAtomic, transactionKeys }, to);
+    const line = ledger.undoLine({ of: 'keys', name, isPrefix: true, isAtomic, transactionKeys }, to);
+    return { canUndo: true, advice: `; to undo, run: ${line}` };
   }
 
   private mayRead(prefix: string): Promise<boolean> {
@@ -214,5 +216,3 @@ export class ImportRun {
       );
   }
 }
-
-const TO_UNDO = '; to undo, run: ';

@@ -1,7 +1,7 @@
 // The listings that `kv export`, `kv import` and `diff` work on.
 import type { FoundBackup } from '../../backup/backupAt.js';
 import { blocksText, namesUsing, SavedBlocks } from '../../backup/savedBlocks.js';
-import type { MetadataClient, Moment } from '../../client/index.js';
+import type { Moment, Client } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import type { ArchiveUse } from '../../protocol/history.js';
 import { type Listing, listRecords, type RecordReader } from '../../protocol/pagedReads.js';
@@ -41,11 +41,8 @@ export function listCluster(
 }
 
 /** For a listing that needs no expiring keys. Undefined without an archive, whose servers may not know the option. */
-export async function archiveUseAt(
-  client: MetadataClient,
-  at: Moment | undefined,
-): Promise<ArchiveUse | undefined> {
-  return at === undefined ? undefined : (await client.getHistory()).keys.archive && 'permanent';
+export async function archiveUseAt(client: Client, at: Moment | undefined): Promise<ArchiveUse | undefined> {
+  return at === undefined ? undefined : (await client.call('getHistory', {})).keys.archive && 'permanent';
 }
 
 /** Says on stderr which moment it has found. @throws CommandError */

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../../protocol/blocks.js';
 import { GRACE_MS, sharedPrefixWarning } from '../../protocol/blockCollection.js';
-import { MetadataClient, type ServerInfo, SurfStoreClient } from '../../client/index.js';
+import type { ServerInfo, Client } from '../../client/index.js';
 import { hashListToXml } from '../../protocol/hashListXml.js';
 import { CompactSet } from '../../util/compactSet.js';
 import { counted } from '../../util/format.js';
@@ -26,10 +26,10 @@ import {
   EXIT,
   print,
   type Session,
-  withClientOf,
   terminalText,
   warn,
   UsageError,
+  withClient,
 } from '../shared/command.js';
 import { VERIFY_BLOCK_BYTES } from './folderBlocks.js';
 import { withProgress } from '../shared/progress.js';
@@ -197,13 +197,12 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
   const { repair = false, from, blockSize: size, output, timeout } = flags;
   if (from !== undefined && !repair)
     throw new UsageError('--from needs --repair: it stores what the folder holds');
-  const run = async ({ cluster, connection, client }: Session<SurfStoreClient>): Promise<void> => {
-    const metadata = new MetadataClient(connection);
-    const isRetained = (await metadata.getHistory()).files_for_ms > 0;
+  const run = async ({ cluster, client }: Session): Promise<void> => {
+    const isRetained = (await client.call('getHistory', {})).files_for_ms > 0;
     // A linearizable read leads the client past a former leader that is cut off.
-    await client.getForgotten();
-    const leader = await client.findLeader();
-    const { files: filesExpected } = await client.status(leader.id);
+    await client.fileMap.getForgotten();
+    const leader = await client.cluster.findLeader();
+    const { files: filesExpected } = await client.cluster.status(leader.id);
     await withCalls(async (calls) => {
       const options = { repair, from, blockSize: size, seen: new CompactSet() };
       const verifyAll = (pages: AsyncIterable<Version[]>, expected = 0): Promise<Verification> =>
@@ -211,42 +210,41 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
           verifyBlocks(calls, cluster.servers, pages, { ...options, progress, filesExpected: expected }),
         );
       async function* needed(): AsyncIterable<Version[]> {
-        yield* currentVersions(metadata);
+        yield* currentVersions(client);
         if (isRetained) yield* oldVersions(calls, leader);
       }
-      const verified = await verifyAll(needed(), filesExpected);
+      const ofNeeded = await verifyAll(needed(), filesExpected);
       // Without a retention time, the next collection discards the old versions, so their damage is only a warning.
-      const hasOthers = !isRetained && verified.silent.length === 0;
-      const others = hasOthers ? await verifyAll(oldVersions(calls, leader)) : undefined;
-      const old = others?.blocks === 0 ? undefined : others;
-      const damage = old === undefined || isIntact(old, repair) ? undefined : old;
-      if (output === 'json') print(JSON.stringify({ ...verified, oldVersions: old }));
-      else print(verifiedText(verified, options, damage));
-      if (damage !== undefined)
+      const checksDiscardable = !isRetained && ofNeeded.silent.length === 0;
+      const ofDiscardable = checksDiscardable ? await verifyAll(oldVersions(calls, leader)) : undefined;
+      const hasDiscardable = ofDiscardable !== undefined && ofDiscardable.blocks > 0;
+      const isDiscardableDamaged = hasDiscardable && !isIntact(ofDiscardable, repair);
+      if (output === 'json')
+        print(JSON.stringify({ ...ofNeeded, ...(hasDiscardable && { oldVersions: ofDiscardable }) }));
+      else print(verifiedText(ofNeeded, options, isDiscardableDamaged ? ofDiscardable : undefined));
+      if (isDiscardableDamaged)
         warn(
           'warning: old versions of files are damaged; without a retention time, blocks gc --discard-versions discards them. ' +
             'To repair them, run this command with --repair, and for lost blocks with --from DIR',
         );
-      if (!isIntact(verified, repair)) process.exitCode = EXIT.failure;
+      if (!isIntact(ofNeeded, repair)) process.exitCode = EXIT.failure;
     });
   };
-  await withClientOf(SurfStoreClient, config, { timeout }, run, { requiresAll: true });
+  await withClient(config, { timeout }, run, { requiresAll: true });
 }
 
 function isIntact({ broken, silent, failed, thin, repaired }: Verification, repair: boolean): boolean {
   return broken.length + silent.length + failed === 0 && thin <= (repair ? repaired : 0);
 }
 
-async function* currentVersions(client: MetadataClient): AsyncIterable<Version[]> {
-  for (
-    let page = await client.getChanges({ of: 'files' });
-    ;
-    page = await client.getChanges({ of: 'files', cursor: page.cursor })
-  ) {
+async function* currentVersions(client: Client): AsyncIterable<Version[]> {
+  for (let cursor: string | undefined; ;) {
+    const page = await client.records.getChanges({ of: 'files', cursor });
     yield page.records.flatMap((record) =>
       'removed' in record ? [] : { name: record.name, hashList: hashListToXml(record.hashlist) },
     );
     if (!page.more) return;
+    ({ cursor } = page);
   }
 }
 

@@ -4,13 +4,14 @@ import { Option, type Command } from 'commander';
 import {
   ClientError,
   isUnsupported,
-  SurfStoreClient,
   type ClusterMembers,
   type ServerInfo,
+  connect,
+  type Cluster,
 } from '../../client/index.js';
 import { kindOf } from '../../client/cluster/errors.js';
 import { MemberSurvey } from '../../client/cluster/memberSurvey.js';
-import { memberIn } from '../../client/calls/memberChanges.js';
+import { memberIn } from '../../client/api/memberChanges.js';
 import { parseAddress } from '../../config/address.js';
 import { areSameServers } from '../../config/clusterFile.js';
 import type { AccessLevel } from '../../config/tokensFile.js';
@@ -330,7 +331,7 @@ async function withMembers(
   config: string,
   deadlineMs: number,
   needs: AccessLevel,
-  action: (client: SurfStoreClient, newest: ClusterMembers | undefined) => Promise<void>,
+  action: (client: Cluster, newest: ClusterMembers | undefined) => Promise<void>,
 ): Promise<void> {
   if (needs === 'peer') useFolderCredentials(config, needs);
   const listed = await findCluster(config, deadlineMs);
@@ -342,9 +343,9 @@ async function withMembers(
   const split = splitAmong(reports.filter(({ knowsLeader }) => knowsLeader));
   if (split !== undefined)
     throw new UsageError(`${split.problem} (${split.notes.join('; ')}): ${split.next}`);
-  const client = new SurfStoreClient({ servers: await located({ servers, newest }), deadlineMs });
+  const client = connect({ servers: await located({ servers, newest }), deadlineMs });
   try {
-    await action(client, newest);
+    await action(client.cluster, newest);
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (isUnsupported(error)) throw new CommandError(error.message.replace(/^levelTooLow: /, ''));

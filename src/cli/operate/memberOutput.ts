@@ -1,6 +1,6 @@
 // The formats of `member list`.
 import type { ClusterMembers } from '../../client/index.js';
-import { memberIn } from '../../client/calls/memberChanges.js';
+import { memberIn } from '../../client/api/memberChanges.js';
 import { placeholderFor } from '../../config/placeholder.js';
 import { CommandError, terminalText } from '../shared/command.js';
 import { coloured, table } from '../shared/table.js';

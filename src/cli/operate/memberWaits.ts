@@ -1,12 +1,7 @@
 // What the `member` commands wait for after a change has been committed.
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  ClientError,
-  type ClusterMembers,
-  type ServerStatus,
-  type SurfStoreClient,
-} from '../../client/index.js';
-import { memberIn } from '../../client/calls/memberChanges.js';
+import { ClientError, type ClusterMembers, type ServerStatus, type Cluster } from '../../client/index.js';
+import { memberIn } from '../../client/api/memberChanges.js';
 import { SLOW_LEARNER_FIX } from '../../driver/peerProblems.js';
 import { LOST_MS, serverNames } from '../../health/clusterSummary.js';
 import { CommandError, warn } from '../shared/command.js';
@@ -19,7 +14,7 @@ const ANSWER_MS = 5_000;
 
 const CATCHING_UP = `Run this command again to wait longer. If a server does not catch up, ${SLOW_LEARNER_FIX}`;
 
-type Client = Pick<SurfStoreClient, 'members' | 'status'>;
+type Client = Pick<Cluster, 'members' | 'status'>;
 
 /** Reports progress on stderr, whenever the text has changed. */
 export class ProgressLines {

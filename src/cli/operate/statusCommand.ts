@@ -2,10 +2,11 @@ import type { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   ClientError,
-  SurfStoreClient,
   type ClusterMember,
   type ServerStatus,
   type TracedStep,
+  connect,
+  type Cluster,
 } from '../../client/index.js';
 import { readConnectionCode, readKind } from '../../client/cluster/errorText.js';
 import { serverOf, type ServerAddress } from '../../config/clusterFile.js';
@@ -74,15 +75,19 @@ async function run(config: string, flags: StatusFlags): Promise<void> {
     config,
     flags.watch === true ? Infinity : Math.max(FIND_MS, flags.waitLeader ?? 0),
   );
-  const client = new SurfStoreClient({ servers: cluster.servers });
+  const client = connect({ servers: cluster.servers });
   try {
     if (flags.trace !== undefined) {
-      showTrace(await client.trace(serverOf(cluster, flags.trace).id, { deadlineMs: TRACE_MS }), flags);
+      showTrace(
+        await client.cluster.trace(serverOf(cluster, flags.trace).id, { deadlineMs: TRACE_MS }),
+        flags,
+      );
       return;
     }
-    if (flags.waitLeader !== undefined) cluster = await waitForMembers(cluster, client, flags.waitLeader);
-    if (flags.watch === true) await watch(cluster, client, flags);
-    const views = await viewCluster(cluster, client);
+    if (flags.waitLeader !== undefined)
+      cluster = await waitForMembers(cluster, client.cluster, flags.waitLeader);
+    if (flags.watch === true) await watch(cluster, client.cluster, flags);
+    const views = await viewCluster(cluster, client.cluster);
     show(views, flags);
     requireAccess(views);
     if (views.every(({ reason }) => reason === NOT_RUNNING)) warn(`no server is running: ${startAdvice()}`);
@@ -95,7 +100,7 @@ async function run(config: string, flags: StatusFlags): Promise<void> {
 /** Waits for a leader, and returns the members by then: the servers may not have been running before. */
 async function waitForMembers(
   first: FoundMembers,
-  client: SurfStoreClient,
+  client: Cluster,
   timeoutMs: number,
 ): Promise<FoundMembers> {
   let cluster = first;
@@ -105,7 +110,7 @@ async function waitForMembers(
   return currentMembers(cluster);
 }
 
-async function watch(first: FoundMembers, client: SurfStoreClient, flags: StatusFlags): Promise<never> {
+async function watch(first: FoundMembers, client: Cluster, flags: StatusFlags): Promise<never> {
   treatOutputAs('stream');
   for (let cluster = first; ; cluster = await currentMembers(cluster)) {
     const views = await viewCluster(cluster, client);
@@ -174,7 +179,7 @@ export interface ServerAnswer {
 /** Asks all servers at the same time. */
 export async function viewCluster(
   { servers, newest }: FoundMembers,
-  client: Pick<SurfStoreClient, 'status'>,
+  client: Pick<Cluster, 'status'>,
 ): Promise<ServerAnswer[]> {
   const members = newest === undefined || newest.index === 0 ? [] : newest.members;
   const views = await Promise.all(

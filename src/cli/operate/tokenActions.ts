@@ -1,8 +1,6 @@
 // What the subcommands of `token` do. A client's token belongs in the cluster, and everything else in the file.
-import { addTokens, listTokens, removeTokens } from '../../client/calls/tokenCalls.js';
-import type { Connection } from '../../client/cluster/connection.js';
 import { kindOf } from '../../client/cluster/errors.js';
-import { ClientError, MetadataClient } from '../../client/index.js';
+import { ClientError, type Client } from '../../client/index.js';
 import { digestLineOf, problemOfRecord, type TokenLine } from '../../config/tokensFile.js';
 import type { ListedToken, TokenList, TokenRecord } from '../../protocol/tokens.js';
 import { digestOfToken } from '../../util/tokenDigest.js';
@@ -14,7 +12,7 @@ import {
   isClusterFolder,
   useFolderCredentials,
 } from '../shared/clusterFolder.js';
-import { CommandError, EXIT, print, refuseIf, UsageError, warn, withClientOf } from '../shared/command.js';
+import { CommandError, EXIT, print, refuseIf, UsageError, warn, withClient } from '../shared/command.js';
 import { askForCopies, editLines, generateToken, isClientToken, listedLine, readLines } from './tokenFile.js';
 import { idOf, nameOf, timeText, tokensText } from './tokenTable.js';
 
@@ -30,7 +28,7 @@ const NOT_YET =
 
 /** A cluster that replicates tokens, and those that are valid in it. */
 interface Replicating {
-  readonly connection: Connection;
+  readonly client: Client;
   readonly tokens: readonly ListedToken[];
   readonly unanswered: readonly number[];
 }
@@ -43,10 +41,10 @@ async function withTokens(
 ): Promise<void> {
   if (flags.file === true) return action(undefined);
   useFolderCredentials(config, 'peer');
-  await withClientOf(MetadataClient, config, flags, async ({ connection }) => {
-    const list = await listOf(connection, 'file' in flags && isClusterFolder(config));
+  await withClient(config, flags, async ({ client }) => {
+    const list = await listOf(client, 'file' in flags && isClusterFolder(config));
     if (list?.replicated === true)
-      return action({ ...list, connection, tokens: list.tokens.filter(({ revoked }) => !revoked) });
+      return action({ ...list, client, tokens: list.tokens.filter(({ revoked }) => !revoked) });
     if (!isClusterFolder(config))
       throw new CommandError(`${NOT_YET}; give the folder that setup has written`);
     warn(NOT_YET);
@@ -55,9 +53,9 @@ async function withTokens(
 }
 
 /** Undefined if the server runs a release without the call. */
-async function listOf(connection: Connection, hasFile: boolean): Promise<TokenList | undefined> {
+async function listOf(client: Client, hasFile: boolean): Promise<TokenList | undefined> {
   try {
-    return await listTokens(connection);
+    return await client.tokens.list();
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     if (kindOf(error) === 'unknownPath') return undefined;
@@ -83,7 +81,7 @@ export async function addToken(
     if (cluster === undefined) {
       requireKnownLevel(config, given, flags);
       await appendLine(config, record, token);
-    } else await addTokens(cluster.connection, [record]);
+    } else await cluster.client.tokens.add([record]);
     print(token);
     if (
       others.some(({ name, digest }) => name === '*' && digest === undefined) &&
@@ -138,7 +136,7 @@ export function removeToken(
         `there is no token of that name${flags.id === undefined ? '' : ' and id'}; token list shows the names`,
       );
     const revoked = meant.filter(isClientToken).map(({ digest }) => digest);
-    if (cluster !== undefined) await removeTokens(cluster.connection, [...new Set(revoked)]);
+    if (cluster !== undefined) await cluster.client.tokens.remove([...new Set(revoked)]);
     const isFinal = cluster !== undefined && revoked.length === meant.length;
     if (lines.length > 0)
       await editLines(config, (line, text) => (isMeantLine(line) ? [] : [text])).catch((error: unknown) => {
@@ -176,12 +174,12 @@ export function importTokens(folder: string, flags: TokenFlags): Promise<void> {
   const lines = readLines(folder).filter(isClientToken);
   return withTokens(folder, flags, async (cluster) => {
     if (cluster === undefined) throw new CommandError('nothing was imported');
-    const { connection, tokens } = cluster;
+    const { client, tokens } = cluster;
     const held = new Set(tokens.filter(({ in_cluster }) => in_cluster).map(({ digest }) => digest));
     const records = lines.map(recordOf).filter(({ digest }) => !held.has(digest));
-    await addTokens(connection, records);
+    await client.tokens.add(records);
     const valid = new Set(
-      (await listTokens(connection)).tokens.flatMap((each) => (each.revoked ? [] : each.digest)),
+      (await client.tokens.list()).tokens.flatMap((each) => (each.revoked ? [] : each.digest)),
     );
     const moved = new Set(lines.map(({ digest }) => digest));
     await editLines(folder, (line, text) => {

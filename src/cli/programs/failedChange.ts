@@ -1,5 +1,5 @@
 // Tells the operator which change has failed, and how to undo it.
-import type { KeyRecord, MetadataClient } from '../../client/index.js';
+import type { KeyRecord, Client } from '../../client/index.js';
 import { historyFor, listRecords } from '../../protocol/pagedReads.js';
 import { contentOf, expires } from '../../revert/plan.js';
 import { warn } from '../shared/command.js';
@@ -16,7 +16,7 @@ interface Difference {
 
 /** The first line needs no cluster. The undo follows if it is possible. Never rejects. */
 export async function reportFailedChange(
-  client: MetadataClient,
+  client: Client,
   working: Settings,
   failed: Settings,
   problem: string,
@@ -43,7 +43,7 @@ function differencesOf(working: Settings, failed: Settings): Difference[] {
 
 /** Undefined unless the history still has the keys that worked. @throws ClientError */
 async function undoOf(
-  client: MetadataClient,
+  client: Client,
   differences: readonly Difference[],
   workingRevision: number,
 ): Promise<string | undefined> {
@@ -51,10 +51,10 @@ async function undoOf(
   if (differences.some(({ before, after }) => expires(before) || expires(after))) return undefined;
   const lines: string[] = [];
   for (const prefix of new Set(differences.map((each) => each.prefix))) {
-    const { oldest, archive } = (await historyFor(client, { prefix })).keys;
+    const { oldest, archive } = (await historyFor(client.records, { prefix })).keys;
     // The keys may have been read long before they changed, and the history may have moved on since.
     const to = Math.max(workingRevision, archive?.oldest ?? oldest);
-    const { records } = await listRecords(client, {
+    const { records } = await listRecords(client.records, {
       of: 'keys',
       prefix,
       at: to,

@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import { followPages } from '../../client/api/feed.js';
-import type { KeyRecord, MetadataClient, OperationOptions } from '../../client/index.js';
+import { watchRecords } from '../../client/api/recordCalls.js';
+import type { KeyRecord, OperationOptions, Client } from '../../client/index.js';
 import { contentOf } from '../../revert/plan.js';
 import { parseDuration } from '../shared/duration.js';
 
@@ -40,7 +41,7 @@ export class KeyCopy {
   private reportedContent = '';
 
   private constructor(
-    private readonly client: MetadataClient,
+    private readonly client: Client,
     prefixes: readonly string[],
     private readonly select: Selection,
   ) {
@@ -48,11 +49,7 @@ export class KeyCopy {
   }
 
   /** @throws ClientError, also if the cluster is down */
-  static async read(
-    client: MetadataClient,
-    prefixes: readonly string[],
-    select: Selection,
-  ): Promise<KeyCopy> {
+  static async read(client: Client, prefixes: readonly string[], select: Selection): Promise<KeyCopy> {
     const copy = new KeyCopy(client, prefixes, select);
     await copy.update({});
     copy.reportedContent = copy.content();
@@ -121,7 +118,7 @@ export class KeyCopy {
   private async catchUp(feed: Feed, limits: OperationOptions): Promise<boolean> {
     const { prefix, keys } = feed;
     const pages = followPages(
-      (cursor) => this.client.getChanges({ ...QUERY, prefix, cursor }, limits),
+      (cursor) => this.client.records.getChanges({ ...QUERY, prefix, cursor }, limits),
       feed.cursor,
     );
     let wasWritten = false;
@@ -146,7 +143,12 @@ export class KeyCopy {
     try {
       await Promise.race(
         this.feeds.map(async ({ prefix, cursor }) => {
-          for await (const batch of this.client.watch({ ...QUERY, prefix, cursor, signal: waiting.signal }))
+          for await (const batch of watchRecords(this.client.records, {
+            ...QUERY,
+            prefix,
+            cursor,
+            signal: waiting.signal,
+          }))
             if (batch.isReset || batch.records.length > 0) return;
         }),
       );

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { KeyRecord, Lease, MetadataClient, OperationOptions } from '../../client/index.js';
+import { watchRecords } from '../../client/api/recordCalls.js';
+import type { KeyRecord, Lease, OperationOptions, Client } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { liveRecord } from '../../protocol/records.js';
 import { expires } from '../../revert/plan.js';
@@ -26,7 +27,7 @@ export class Registration {
   private lastWarning: string | undefined;
 
   constructor(
-    private readonly client: MetadataClient,
+    private readonly client: Client,
     private readonly entry: RegisteredKey,
     private readonly ttlMs: number,
   ) {}
@@ -93,7 +94,7 @@ export class Registration {
 
   /** @throws UsageError if the key is permanent */
   private async readExpiring(limits: OperationOptions): Promise<KeyRecord | undefined> {
-    const [record] = (await this.client.getRecords({ keys: [this.entry.key] }, limits)).keys;
+    const [record] = (await this.client.call('getRecords', { keys: [this.entry.key] }, limits)).keys;
     const present = liveRecord(record) as KeyRecord | undefined;
     if (present !== undefined && !expires(present))
       throw new UsageError(
@@ -104,7 +105,11 @@ export class Registration {
 
   /** Resolves when the key has gone, or the lease has ended. */
   private async awaitLoss({ signal }: Lease): Promise<void> {
-    for await (const { records, isReset } of this.client.watch({ of: 'keys', name: this.entry.key, signal }))
+    for await (const { records, isReset } of watchRecords(this.client.records, {
+      of: 'keys',
+      name: this.entry.key,
+      signal,
+    }))
       if ((isReset || records.length > 0) && liveRecord(records.at(-1)) === undefined) return;
   }
 

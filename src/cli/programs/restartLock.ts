@@ -1,6 +1,6 @@
 import { hostname } from 'node:os';
 import { isTimeout } from '../../client/cluster/errors.js';
-import type { KeyRecord, Lock, MetadataClient } from '../../client/index.js';
+import type { KeyRecord, Lock, Client } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { liveRecord } from '../../protocol/records.js';
 import { expires } from '../../revert/plan.js';
@@ -24,7 +24,7 @@ export class RestartLock {
   private releasing: Promise<unknown> | undefined;
 
   constructor(
-    private readonly client: MetadataClient,
+    private readonly client: Client,
     private readonly name: string,
     private readonly ttlMs: number,
   ) {}
@@ -45,7 +45,7 @@ export class RestartLock {
       if (!isTimeout(error)) throw explainDenial(error, '--one-at-a-time', name, advice);
     }
     await this.release();
-    const present = liveRecord((await client.getRecords({ keys: [name] })).keys[0]);
+    const present = liveRecord((await client.call('getRecords', { keys: [name] })).keys[0]);
     if (present !== undefined && !expires(present))
       throw new UsageError(
         `the key ${shown(name)} is permanent, and so cannot be a lock: choose another name`,

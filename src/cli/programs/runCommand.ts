@@ -1,9 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { MetadataClient } from '../../client/index.js';
+import type { Client } from '../../client/index.js';
 import { shown } from '../../config/savedText.js';
 import { separatorProblem } from '../../protocol/prefixes.js';
 import { exitAs } from '../data/child/childCommand.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import {
   clientCommand,
   type ClientFlags,
@@ -11,6 +10,7 @@ import {
   refuseIf,
   UsageError,
   warn,
+  withClient,
 } from '../shared/command.js';
 import { parseDuration } from '../shared/duration.js';
 import { intact } from '../shared/givenValues.js';
@@ -94,7 +94,7 @@ export function runProgramCommand(program: Command): void {
     for (const prefix of prefixes) refuseIf(separatorProblem(prefix));
     if (programWords()[0] === '') throw new UsageError('the command is empty');
     requireCoherent(command, flags);
-    return withMetadataClient(config, flags, (client) => runProgram(client, prefixes, programWords(), flags));
+    return withClient(config, flags, ({ client }) => runProgram(client, prefixes, programWords(), flags));
   });
 }
 
@@ -125,7 +125,7 @@ function requireCoherent(command: Command, flags: Flags): void {
 }
 
 async function runProgram(
-  client: MetadataClient,
+  client: Client,
   prefixes: readonly string[],
   words: readonly string[],
   flags: Flags,

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { MetadataClient } from '../../client/index.js';
+import type { Client } from '../../client/index.js';
 import { onEachStopSignal } from '../../process/signals.js';
 import { listedBriefly } from '../../util/format.js';
 import { ChildCommand, type Ending, endingText } from '../data/child/childCommand.js';
@@ -41,7 +41,7 @@ export class Supervisor {
 
   /** @param settings those of the running command, or of the next one during a restart @throws CommandError */
   constructor(
-    private readonly client: MetadataClient,
+    private readonly client: Client,
     private readonly lock: RestartLock | undefined,
     words: readonly string[],
     private readonly rules: SupervisorRules,

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import type { MetadataClient } from '../../client/index.js';
+import { watchRecords } from '../../client/api/recordCalls.js';
+import type { Client } from '../../client/index.js';
 import { onEachStopSignal } from '../../process/signals.js';
 import { treatOutputAs } from '../../process/stdio.js';
 import { siblingProblem } from '../../protocol/prefixes.js';
 import { ChildCommand, shellCodeOf, exitAs } from '../data/child/childCommand.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import {
   clientCommand,
   CommandError,
@@ -12,6 +12,7 @@ import {
   refuseIf,
   UsageError,
   warn,
+  withClient,
 } from '../shared/command.js';
 import { acceptProgram } from '../surfstoreCommand.js';
 import { KeyCopy, type PrefixKeys, settleOption } from './keyCopy.js';
@@ -49,18 +50,24 @@ export function watchCommand(program: Command): void {
       throw new UsageError(
         'a command gets the present keys: give --keys, and omit --cursor and --every-change',
       );
-    return withMetadataClient(config, flags, (client) =>
+    return withClient(config, flags, ({ client }) =>
       words.length === 0 ? printChanges(client, prefix, flags) : runOnChanges(client, prefix, words, flags),
     );
   });
 }
 
-async function printChanges(client: MetadataClient, prefix: string, flags: Flags): Promise<void> {
+async function printChanges(client: Client, prefix: string, flags: Flags): Promise<void> {
   const { keys = false, cursor, everyChange, binaryNames } = flags;
   treatOutputAs('stream');
   // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
-  await client.getRecords({});
-  const batches = client.watch({ of: keys ? 'keys' : 'files', prefix, cursor, everyChange, binaryNames });
+  await client.call('getRecords', {});
+  const batches = watchRecords(client.records, {
+    of: keys ? 'keys' : 'files',
+    prefix,
+    cursor,
+    everyChange,
+    binaryNames,
+  });
   for await (const { records, isReset, ...end } of batches) {
     if (!keys && prefix !== '' && isReset && records.length === 0)
       warn(
@@ -71,7 +78,7 @@ async function printChanges(client: MetadataClient, prefix: string, flags: Flags
 }
 
 async function runOnChanges(
-  client: MetadataClient,
+  client: Client,
   prefix: string,
   words: readonly string[],
   { binaryNames = false, settle }: Flags,

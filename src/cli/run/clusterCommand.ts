@@ -3,7 +3,7 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { join, resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { CredentialOptions } from '../../client/cluster/credentials.js';
-import { SurfStoreClient } from '../../client/index.js';
+import { connect, type Cluster } from '../../client/index.js';
 import { mainProgram } from '../../config/builtFiles.js';
 import { readClusterFile, type ClusterConfig } from '../../config/clusterFile.js';
 import type { ServerOptions } from '../../config/options.js';
@@ -118,11 +118,11 @@ async function introduce(
 ): Promise<void> {
   // The servers run on this machine, whatever their names are.
   const servers = cluster.servers.map((server) => ({ ...server, isPlain: true }));
-  const client = new SurfStoreClient({ servers, ...credentials });
+  const client = connect({ servers, ...credentials });
   signal.addEventListener('abort', () => client.close());
   try {
-    const elected = await waitForLeader(() => viewCluster(cluster, client), LEADER_MS, signal);
-    const views = await waitForFollowers(cluster, client, elected);
+    const elected = await waitForLeader(() => viewCluster(cluster, client.cluster), LEADER_MS, signal);
+    const views = await waitForFollowers(cluster, client.cluster, elected);
     const [first] = cluster.servers;
     const scheme = credentials.ca === '' ? 'http' : 'https';
     const dashboard = first === undefined ? '' : `Dashboard: ${scheme}://${addressOf(first)}/ui/\n`;
@@ -138,7 +138,7 @@ async function introduce(
 /** Waits briefly until all servers know the leader. After the timeout, the status is shown as it is. */
 async function waitForFollowers(
   cluster: ClusterConfig,
-  client: SurfStoreClient,
+  client: Cluster,
   elected: readonly ServerAnswer[],
 ): Promise<readonly ServerAnswer[]> {
   const endsAt = performance.now() + FOLLOW_MS;

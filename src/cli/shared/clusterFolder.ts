@@ -52,7 +52,7 @@ function folderCredentials(config: string, needs?: 'peer'): CredentialOptions {
 
 /**
  * Makes {@link folderCredentials} the default of every client that this command opens from now on, such as those of
- * `findCluster` and `withClientOf`. They stay out of the environment, which other programs inherit.
+ * `findCluster` and `withClient`. They stay out of the environment, which other programs inherit.
  */
 export function useFolderCredentials(config: string, needs?: 'peer'): void {
   setDefaultCredentials(folderCredentials(config, needs));

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { Client } from '../../client/api/connect.js';
 import { Connection } from '../../client/cluster/connection.js';
 import type { ClusterConfig } from '../../config/clusterFile.js';
 import { escaped, TERMINAL_CONTROLS, terminalLines } from '../../config/savedText.js';
@@ -41,9 +42,8 @@ export function refuseIf(problem: string | undefined): void {
 }
 
 /** The cluster, the connection and the client of a command that talks to a running cluster. */
-export interface Session<Client> {
+export interface Session {
   readonly cluster: ClusterConfig;
-  /** Any further client of the command shares it. */
   readonly connection: Connection;
   readonly client: Client;
 }
@@ -97,11 +97,10 @@ export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'tabl
  * @param needs if given, the session's cluster holds the current members, and not the lines of the cluster file
  * @throws ClientError, ConfigError
  */
-export async function withClientOf<Client>(
-  kind: new (connection: Connection) => Client,
+export async function withClient(
   config: string,
   { timeout: deadlineMs, isTimeoutDefault = hasDefaultTimeout(), note }: ClientFlags,
-  action: (session: Session<Client>) => Promise<void>,
+  action: (session: Session) => Promise<void>,
   needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
   const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
@@ -110,7 +109,7 @@ export async function withClientOf<Client>(
     { followsProgress: isTimeoutDefault },
   );
   try {
-    await action({ cluster, connection, client: new kind(connection) });
+    await action({ cluster, connection, client: new Client(connection) });
   } finally {
     connection.close();
   }

@@ -3,7 +3,7 @@ import { type RemoteBlocks, ContentError, readContent, writeContent } from '../.
 import { CallDeadline, type Deadline } from '../../client/cluster/deadline.js';
 import { StoreRefusal } from '../../client/cluster/httpBlocks.js';
 import { expiryOf } from '../../client/cluster/operation.js';
-import type { Moment, SurfStoreClient } from '../../client/index.js';
+import type { Moment } from '../../client/index.js';
 import { isTombstone } from '../../protocol/hashLists.js';
 import { Limiter } from '../../sync/remote/blockTransport.js';
 import { ClusterStore } from '../../sync/remote/clusterStore.js';
@@ -29,7 +29,7 @@ export class FileContents {
   private waitReason: string | undefined;
 
   constructor(
-    readonly session: Session<SurfStoreClient>,
+    readonly session: Session,
     private readonly timeoutMs: number,
   ) {
     this.store = new ClusterStore({

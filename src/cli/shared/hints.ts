@@ -1,5 +1,5 @@
 // Errors for a name that does not exist. Files and keys are separate name spaces, which new users tend to confuse.
-import { KeyValueClient, SurfStoreClient, type MetadataClient } from '../../client/index.js';
+import type { Client } from '../../client/index.js';
 import { NOUNS } from '../../protocol/records.js';
 import type { Scope } from '../../revert/plan.js';
 import { CommandError, type Session } from './command.js';
@@ -10,18 +10,18 @@ const LIMITS = { deadlineMs: 2_000 };
 
 /** @param kvCommand the command for a key that corresponds to the failed one */
 export async function noSuchFile(
-  { connection }: Session<unknown>,
+  { client }: Session,
   name: string,
   kvCommand: 'get' | 'delete',
 ): Promise<CommandError> {
-  const value = await new KeyValueClient(connection).get(name, LIMITS).catch(() => undefined);
+  const value = await client.jsonKeys.get(name, LIMITS).catch(() => undefined);
   const hint = value === undefined ? '' : `, but there is a key of that name: use kv ${kvCommand}`;
   return new CommandError(`there is no file ${JSON.stringify(name)}${hint}`);
 }
 
 /** @param fileCommand the command for a file that corresponds to the failed one */
 export async function noSuchKey(
-  session: Session<unknown>,
+  session: Session,
   key: string,
   fileCommand: 'cat' | 'rm',
 ): Promise<CommandError> {
@@ -35,7 +35,7 @@ export async function noSuchKey(
  * @param remedy how to run the command on the other name space
  */
 export async function otherSpaceHint(
-  client: MetadataClient,
+  client: Client,
   { of, name, isPrefix }: Pick<Scope, 'of' | 'name' | 'isPrefix'>,
   remedy: string,
 ): Promise<string> {
@@ -46,24 +46,24 @@ export async function otherSpaceHint(
 
 /** False also if the history cannot be read quickly. */
 export async function hasHistory(
-  client: MetadataClient,
+  client: Client,
   { of, name, isPrefix }: Pick<Scope, 'of' | 'name' | 'isPrefix'>,
 ): Promise<boolean> {
   const found = await (
     isPrefix
-      ? client.getActivity({ of, prefix: name, limit: 1 }, LIMITS).then(({ bursts }) => bursts)
-      : client.getVersions({ of, name, limit: 1 }, LIMITS).then(({ versions }) => versions)
+      ? client.call('getActivity', { of, prefix: name, limit: 1 }, LIMITS).then(({ bursts }) => bursts)
+      : client.call('getVersions', { of, name, limit: 1 }, LIMITS).then(({ versions }) => versions)
   ).catch(() => []);
   return found.length > 0;
 }
 
 /** The version of a file on the leader if possible, for a message; undefined if it cannot be read quickly. */
-export async function storedVersion(session: Session<unknown>, name: string): Promise<number | undefined> {
-  const client = new SurfStoreClient(session.connection);
-  const versionAt = (id: number): Promise<number> => client.versionAt(id, name, LIMITS);
+export async function storedVersion(session: Session, name: string): Promise<number | undefined> {
+  const { client } = session;
+  const versionAt = (id: number): Promise<number> => client.fileMap.versionAt(id, name, LIMITS);
   try {
-    const status = await anyStatus({ ...session, client }, LIMITS.deadlineMs);
-    if (status === undefined) return await versionAt((await client.findLeader(LIMITS)).id);
+    const status = await anyStatus(session, LIMITS.deadlineMs);
+    if (status === undefined) return await versionAt((await client.cluster.findLeader(LIMITS)).id);
     return await versionAt(status.leader).catch(() => versionAt(status.id));
   } catch {
     return undefined;

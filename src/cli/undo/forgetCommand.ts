@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
-import { SurfStoreClient, MetadataClient } from '../../client/index.js';
 import { counted } from '../../util/format.js';
 import { parseAge } from '../shared/duration.js';
-import { clientCommand, print, withClientOf, warn } from '../shared/command.js';
+import { clientCommand, print, warn, withClient } from '../shared/command.js';
 
 interface ForgetFlags {
   readonly olderThan: number;
@@ -21,9 +20,9 @@ export function forgetCommand(program: Command): void {
     .option('--dry-run', 'only count the names that would be removed')
     .option('--ignore-retention', 'also if that discards versions of files within their retention time')
     .action((config: string, { olderThan, dryRun = false, ignoreRetention = false, timeout }: ForgetFlags) =>
-      withClientOf(SurfStoreClient, config, { timeout }, async ({ client, connection }) => {
-        const { versions } = await new MetadataClient(connection).previewForget(olderThan);
-        const count = await client.forgetDeleted(olderThan, { isDryRun: dryRun, ignoreRetention });
+      withClient(config, { timeout }, async ({ client }) => {
+        const { versions } = await client.call('previewForget', { seconds: Math.ceil(olderThan / 1000) });
+        const count = await client.fileMap.forgetDeleted(olderThan, { isDryRun: dryRun, ignoreRetention });
         print(`${dryRun ? 'would forget' : 'forgot'} ${counted(count, 'deleted file')}`);
         if (versions > 0)
           warn(

@@ -2,18 +2,25 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   type HistoryStatus,
   type HistoryUsage,
-  type MetadataClient,
   type Moment,
   type NameSpace,
-  SurfStoreClient,
+  type Client,
+  connect,
 } from '../../client/index.js';
 import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../../protocol/history.js';
 import { historyFor } from '../../protocol/pagedReads.js';
 import { parseAge, refuseBareMinutes } from '../shared/duration.js';
 import { findMembers, FIND_MS } from '../shared/clusterArgument.js';
-import { addOutputFlags, clientCommand, print, terminalText, warn, UsageError } from '../shared/command.js';
+import {
+  addOutputFlags,
+  clientCommand,
+  print,
+  terminalText,
+  warn,
+  UsageError,
+  withClient,
+} from '../shared/command.js';
 import { MOMENT_HELP, parseMoment } from '../shared/moment.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import { listHeapWarnings, viewCluster } from '../operate/statusCommand.js';
 import { table } from '../shared/table.js';
 
@@ -52,7 +59,8 @@ export function historyCommand(program: Command): void {
       printStatus(
         config,
         flags,
-        (client) => (prefix === undefined ? client.getHistory() : historyFor(client, { prefix })),
+        (client) =>
+          prefix === undefined ? client.call('getHistory', {}) : historyFor(client.records, { prefix }),
         prefix,
       ),
     );
@@ -95,7 +103,7 @@ export function historyCommand(program: Command): void {
       if ((before ?? all) === undefined)
         throw new UsageError('a compaction cannot be undone: give either --before WHEN or --all');
       return printStatus(config, flags, (client) =>
-        client.compactHistory({
+        client.call('compactHistory', {
           ...(files !== keys && { of: files === true ? 'files' : 'keys' }),
           ...(before !== undefined && { at: before }),
         }),
@@ -103,17 +111,17 @@ export function historyCommand(program: Command): void {
     });
 }
 
-async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistoryStatus> {
+async function keep(client: Client, flags: KeepFlags): Promise<HistoryStatus> {
   const { files, keys, for: both, filesFor = both, keysFor = both } = flags;
-  const now = await client.getHistory();
+  const now = await client.call('getHistory', {});
   if ((files ?? keys ?? filesFor ?? keysFor) === undefined)
-    return client.keepHistory({
+    return client.call('keepHistory', {
       files_bytes: now.files.bytes_max || HISTORY_BYTES,
       keys_bytes: now.keys.bytes_max || HISTORY_BYTES,
     });
   const firstBudget = (of: NameSpace, forMs = 0): number | undefined =>
     forMs > 0 && now[of].bytes_max === 0 ? HISTORY_BYTES : undefined;
-  return client.keepHistory({
+  return client.call('keepHistory', {
     files_bytes: files ?? firstBudget('files', filesFor),
     keys_bytes: keys ?? firstBudget('keys', keysFor),
     files_for_ms: filesFor,
@@ -123,8 +131,8 @@ async function keep(client: MetadataClient, flags: KeepFlags): Promise<HistorySt
 
 async function warnOfSmallHeaps(config: string): Promise<void> {
   const cluster = await findMembers(config, FIND_MS);
-  const client = new SurfStoreClient({ servers: cluster.servers });
-  const views = await viewCluster(cluster, client).finally(() => client.close());
+  const client = connect({ servers: cluster.servers });
+  const views = await viewCluster(cluster, client.cluster).finally(() => client.close());
   for (const warning of listHeapWarnings(views.flatMap(({ status }) => status ?? []))) warn(warning);
 }
 
@@ -140,10 +148,10 @@ function parseRetention(text: string): number {
 function printStatus(
   config: string,
   { timeout, output }: Flags,
-  call: (client: MetadataClient) => Promise<HistoryStatus>,
+  call: (client: Client) => Promise<HistoryStatus>,
   prefix = '',
 ): Promise<void> {
-  return withMetadataClient(config, { timeout }, async (client) => {
+  return withClient(config, { timeout }, async ({ client }) => {
     const status = await call(client);
     print(output === 'json' ? JSON.stringify(status) : statusText(status, prefix));
   });

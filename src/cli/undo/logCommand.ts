@@ -18,9 +18,9 @@ import {
   printJsonLines,
   showsValues,
   terminalText,
+  withClient,
 } from '../shared/command.js';
 import { exactLocalTime, MOMENT_HELP, parseMoment } from '../shared/moment.js';
-import { withMetadataClient } from '../shared/metadataClient.js';
 import { addAuthorFlags, tableWithAuthors } from './authorFlags.js';
 import { backupSource, historySource, type LogSource } from './logSources.js';
 
@@ -58,7 +58,7 @@ export function logCommand(parent: Command, of: NameSpace): void {
           : printVersions(source, of, name, flags);
       };
       return fromBackup === undefined
-        ? withMetadataClient(config, flags, (client) => printFrom(historySource(client)))
+        ? withClient(config, flags, ({ client }) => printFrom(historySource(client)))
         : explained(`cannot read ${fromBackup}`, () => printFrom(backupSource(fromBackup)));
     });
 }

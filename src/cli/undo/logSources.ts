@@ -2,7 +2,7 @@
 import { hasRecordedChanges } from '../../backup/backupAt.js';
 import { readCatalog } from '../../backup/catalog.js';
 import { recordedActivity, recordedVersions } from '../../backup/changes/recordedLog.js';
-import type { MetadataClient, Moment, NameSpace } from '../../client/index.js';
+import type { Moment, NameSpace, Client } from '../../client/index.js';
 import type { Activity } from '../../protocol/activity.js';
 import { historyFor, type Version, versionsOf } from '../../protocol/pagedReads.js';
 import type { Scope } from '../../revert/plan.js';
@@ -20,16 +20,14 @@ export interface LogSource {
   hint(scope: Pick<Scope, 'of' | 'name' | 'isPrefix'>, remedy: string): string | Promise<string>;
 }
 
-export function historySource(client: MetadataClient): LogSource {
+export function historySource(client: Client): LogSource {
   return {
     title: 'the history',
-    activity: ({ byKind, byNote, ...rest }) => {
-      const query = { ...rest, by_kind: byKind, by_note: byNote };
-      return client.getActivity(query);
-    },
-    versions: (of, name) => versionsOf(client, of, name),
+    activity: ({ byKind, byNote, ...rest }) =>
+      client.call('getActivity', { ...rest, by_kind: byKind, by_note: byNote }),
+    versions: (of, name) => versionsOf(client.records, of, name),
     oldest: async (of, name) => {
-      const usage = (await historyFor(client, { name }))[of];
+      const usage = (await historyFor(client.records, { name }))[of];
       return (usage.archive ?? usage).oldest;
     },
     hint: (scope, remedy) => otherSpaceHint(client, scope, remedy),

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { backupPast } from '../../backup/backupPast.js';
 import { type ClusterId, clusterText } from '../../backup/catalog.js';
 import { SavedBlocks } from '../../backup/savedBlocks.js';
-import { MetadataClient, type Moment } from '../../client/index.js';
+import type { Moment, Client } from '../../client/index.js';
 import { revertStore } from '../../client/api/revertStore.js';
 import { momentText } from '../../protocol/allChanges.js';
 import { isFiltering, revertNote, UNDELETE_NOTE } from '../../protocol/authors.js';
@@ -208,13 +208,13 @@ function withReverter(
   const isUndelete = target === undefined && request.byNote === undefined;
   const note = given ?? (isUndelete ? UNDELETE_NOTE : revertNote(target, request));
   return withContents(config, { timeout, note }, async (contents) => {
-    const client = new MetadataClient(contents.session.connection);
+    const { client } = contents.session;
     const ledger = new WriteLedger(contents.session.connection);
     const output = new RevertOutput({ ...request, to, fromBackup, allowOtherCluster, note: given }, ledger);
     const reverter = new Reverter(revertStore(ledger.client, contents.blocks), request, output);
     let canUndo = false;
     try {
-      canUndo = fromBackup === undefined || (await client.getHistory())[of].bytes_max > 0;
+      canUndo = fromBackup === undefined || (await client.call('getHistory', {}))[of].bytes_max > 0;
       await ledger.run(() => action(reverter, contents));
     } catch (error) {
       // A refusal before the first write leaves nothing to continue.
@@ -236,7 +236,7 @@ function withReverter(
 }
 
 /** Whether a revert of files has found nothing only because its names are keys. */
-async function lacksKeysFlag(client: MetadataClient, request: RevertRequest): Promise<boolean> {
+async function lacksKeysFlag(client: Client, request: RevertRequest): Promise<boolean> {
   return (
     request.of === 'files' &&
     (await hasHistory(client, { ...request, of: 'keys' })) &&

@@ -1,6 +1,7 @@
 import { withLimits } from '../../client/api/collection.js';
+import { RecordCalls } from '../../client/api/recordCalls.js';
 import type { Connection } from '../../client/cluster/connection.js';
-import { ClientError, MetadataClient } from '../../client/index.js';
+import { ClientError } from '../../client/index.js';
 import { exitCodeOf, onStopSignal } from '../../process/signals.js';
 import type { Step } from '../../protocol/records.js';
 import type { RevertRequest } from '../../revert/reverter.js';
@@ -26,7 +27,7 @@ export class WriteLedger {
   private stopListening: (() => void) | undefined;
 
   constructor(private readonly connection: Connection) {
-    const client = this.revisions.recordWrites(withLimits(new MetadataClient(connection), {}));
+    const client = this.revisions.recordWrites(withLimits(new RecordCalls(connection), {}));
     this.client = { ...client, transact: (...args) => this.transact(client, ...args) };
   }
 

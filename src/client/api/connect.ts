@@ -3,27 +3,38 @@ import { isDate } from 'node:util/types';
 import { readClusterFile } from '../../config/clusterFile.js';
 import { type AuthorFilter, revertNote } from '../../protocol/authors.js';
 import type { Moment } from '../../protocol/history.js';
+import {
+  type ArgumentOf,
+  type OperationName,
+  OPERATIONS,
+  type ResultOf,
+} from '../../protocol/operations/operations.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import { messageOf } from '../../util/errors.js';
 import type { ConnectOptions, ClusterLocation } from '../cluster/options.js';
+import { described } from '../cluster/values.js';
 import { disposable } from './cancellation.js';
 import { ClientBlocks } from './clientBlocks.js';
+import { Cluster } from './cluster.js';
 import { transactUnder, type WriteOptions, withLimits } from './collection.js';
 import { Connection } from '../cluster/connection.js';
 import { ClientError } from '../cluster/errors.js';
 import { acquireFairLock } from './fairLock.js';
+import { FileMap } from './fileMap.js';
 import { Files } from './files.js';
+import { JsonKeys } from './jsonKeys.js';
 import { Keys } from './keys.js';
 import type { Lease } from './lease.js';
 import type { FairLock, LockOptions } from './lock.js';
 import type { TransactionOptions } from './queries.js';
-import { RecordCalls } from './recordCalls.js';
+import { RecordCalls, requireObject } from './recordCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { revertStore } from './revertStore.js';
 import { requireOptions } from './strictOptions.js';
+import { Tokens } from './tokens.js';
 import type { Disposal, WithMembers } from './withMembers.js';
 
 const LOCK_TTL_MS = 10_000;
@@ -73,15 +84,46 @@ export interface Client<Extra extends object = object> extends WithMembers<Extra
 export class Client<Extra extends object = object> {
   readonly keys: Keys;
   readonly files: Files;
-  private readonly client: RecordCalls;
+  readonly cluster: Cluster;
+  readonly tokens: Tokens;
+  /** @internal This part and the next two are for our commands and for sync. */
+  readonly records: RecordCalls;
+  /** @internal */
+  readonly fileMap: FileMap;
+  /** @internal */
+  readonly jsonKeys: JsonKeys;
   private readonly blocks: ClientBlocks;
 
   /** @internal */
   constructor(connection: Connection) {
-    this.client = new RecordCalls(connection);
+    this.records = new RecordCalls(connection);
     this.blocks = new ClientBlocks(connection);
-    this.keys = new Keys(this.client, 'keys');
-    this.files = new Files(this.client, this.blocks);
+    this.keys = new Keys(this.records, 'keys');
+    this.files = new Files(this.records, this.blocks);
+    this.cluster = new Cluster(connection);
+    this.tokens = new Tokens(this.records);
+    this.fileMap = new FileMap(connection);
+    this.jsonKeys = new JsonKeys(connection.keys);
+  }
+
+  /**
+   * Makes any of [the calls](../../../docs/reference/calls.md), such as `call('keepHistory', { keys_bytes: 2 ** 26 })`
+   * for the settings of the history. A write takes effect once.
+   */
+  async call<Name extends OperationName>(
+    operation: Name,
+    argument: ArgumentOf<Name>,
+    options: OperationOptions = {},
+  ): Promise<ResultOf<Name>> {
+    if (!Object.hasOwn(OPERATIONS, operation))
+      throw new TypeError(
+        `there is no call ${described(operation)}; the calls are ${Object.keys(OPERATIONS).join(', ')}`,
+      );
+    return this.records.call(
+      operation,
+      requireObject(argument, OPERATIONS[operation].example),
+      requireOptions(options),
+    );
   }
 
   /** Applies up to 10,000 steps under one revision, or none of them if the condition of a step fails. */
@@ -90,7 +132,7 @@ export class Client<Extra extends object = object> {
     options: TransactionOptions & Pick<WriteOptions, 'lock'> = {},
   ): Promise<TransactionOutcome> {
     const limits = requireOptions(options, ['lock', 'request', 'epoch', 'unchanged']);
-    return transactUnder(this.client, options, steps, {
+    return transactUnder(this.records, options, steps, {
       ...limits,
       request: options.request,
       epoch: options.epoch,
@@ -100,7 +142,7 @@ export class Client<Extra extends object = object> {
 
   /** Grants a lease that renews itself. Its keys are deleted together when the lease expires or is revoked. */
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease<Disposal>> {
-    return this.client.lease(ttlMs, requireOptions(options));
+    return this.records.lease(ttlMs, requireOptions(options));
   }
 
   /**
@@ -112,7 +154,7 @@ export class Client<Extra extends object = object> {
    */
   async lock(name: string, options: Partial<LockOptions> = {}): Promise<FairLock<Disposal>> {
     requireOptions(options, ['ttlMs', 'value', 'onWait', 'onRenewal']);
-    return acquireFairLock(this.client, name, { ...options, ttlMs: options.ttlMs ?? LOCK_TTL_MS });
+    return acquireFairLock(this.records, name, { ...options, ttlMs: options.ttlMs ?? LOCK_TTL_MS });
   }
 
   /**
@@ -132,7 +174,7 @@ export class Client<Extra extends object = object> {
     )
       throw new TypeError("give a name, of and to, as in revert('app/port', { of: 'keys', to: 120 })");
     if (of === 'files' && isAttributesEntry(name)) throw new TypeError(NOT_REVERTIBLE);
-    const calls = new RecordCalls(this.client.connection, revertNote(to, options));
+    const calls = new RecordCalls(this.records.connection, revertNote(to, options));
     const store = revertStore(withLimits(calls, limits), this.blocks.with(limits));
     const request = requestFor({ of, name, isPrefix }, options);
     const { result, isPlanned, error } = await collectRevert(store, request, to);
@@ -143,6 +185,6 @@ export class Client<Extra extends object = object> {
 
   /** Ends all calls and watches, and closes the connections. Locks and leases that are still held then expire. */
   close(): void {
-    this.client.connection.close();
+    this.records.connection.close();
   }
 }

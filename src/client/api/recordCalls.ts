@@ -1,4 +1,16 @@
-import type { ArchivedNames, GrantedLease, HistoryStatus, VersionPage } from '../../protocol/history.js';
+import type {
+  ArchivedNames,
+  GrantedLease,
+  HistoryStatus,
+  VersionsAndRenames,
+} from '../../protocol/history.js';
+import {
+  type ArgumentOf,
+  type Operation,
+  type OperationName,
+  OPERATIONS,
+  type ResultOf,
+} from '../../protocol/operations/operations.js';
 import type {
   ChangePage,
   NameSpace,
@@ -11,20 +23,16 @@ import type { Connection } from '../cluster/connection.js';
 import { ClientError } from '../cluster/errors.js';
 import { type RecordCall, transactionCall } from '../cluster/jsonCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
-import { described, isPlainObject } from '../cluster/values.js';
+import { described, isPlainObject, jsonOf } from '../cluster/values.js';
 import { cancellable } from './cancellation.js';
 import { batchesOf, followPages, POLL_MS, type WatchBatch } from './feed.js';
 import { acquireLease, batchedRenewals, type Lease, type LeaseClient } from './lease.js';
 import { requireTimeToLive } from './lock.js';
-import type { ChangeQuery, HistoryQuery, Names, OneName, TransactionOptions, WatchQuery } from './queries.js';
+import type { ChangeQuery, HistoryQuery, OneName, TransactionOptions, WatchQuery } from './queries.js';
 
-type Path = RecordCall['path'];
-
-/** The calls that use revisions, on which `connect` and `MetadataClient` are built. The latter documents them. */
+/** The calls that use revisions, on which `connect` and `MetadataClient` are built. Only those that need more than {@link call} have a method. */
 export class RecordCalls {
-  readonly renewals = batchedRenewals((ids, options) =>
-    this.writeIdempotent('/leases/renew-many', { ids }, options),
-  );
+  readonly renewals = batchedRenewals((ids, options) => this.call('renewLeases', { ids }, options));
 
   /** @param note of the transactions, unless the connection has one */
   constructor(
@@ -32,48 +40,44 @@ export class RecordCalls {
     private readonly note?: string,
   ) {}
 
-  async read<Result>(path: Path, query: object, options: OperationOptions): Promise<Result> {
-    return this.connection.records.read({ path, members: membersOf(query) }, options) as Promise<Result>;
+  /** Sends an operation, and repeats it in the way that its effect allows. */
+  async call<Name extends OperationName>(
+    name: Name,
+    argument: ArgumentOf<Name>,
+    options: OperationOptions = {},
+  ): Promise<ResultOf<Name>> {
+    const { path, effect, isStrict }: Operation = OPERATIONS[name];
+    const {
+      request,
+      wait_ms: waitMs = 0,
+      ...others
+    }: Pick<RecordCall, 'request'> & { wait_ms?: number } = argument;
+    if (!Number.isInteger(waitMs) || waitMs < 0)
+      throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
+    const members = isStrict ? jsonOf(others, 'query').slice(1, -1) : membersOf(others);
+    const call = { path, members, request };
+    const caller = this.connection.records;
+    let answer;
+    if (waitMs > 0) answer = caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options);
+    else if (effect === 'read') answer = caller.read(call, options);
+    // A null id would be sent as none, and a retry could then be applied twice.
+    else if (effect === 'write' && (request ?? undefined) === undefined)
+      answer = caller.write((id) => ({ path, members, request: id }), options);
+    else answer = caller.writeNamed(call, options);
+    return answer as Promise<ResultOf<Name>>;
   }
 
-  async write<Result>(path: Path, query: object, options: OperationOptions): Promise<Result> {
-    const members = membersOf(query);
-    return this.connection.records.write(
-      (request) => ({ path, members, request }),
-      options,
-    ) as Promise<Result>;
-  }
-
-  /** For the calls that take no request id, because a repetition does no harm. */
-  async writeIdempotent<Result>(path: Path, query: object, options: OperationOptions): Promise<Result> {
-    return this.connection.records.writeNamed(
-      { path, members: membersOf(query) },
-      options,
-    ) as Promise<Result>;
-  }
-
-  getRecords(names: Names & Pick<HistoryQuery, 'at'>, options: OperationOptions): Promise<Records> {
-    return this.read('/records', names, options);
+  getRecords(names: ArgumentOf<'getRecords'>, options?: OperationOptions): Promise<Records> {
+    return this.call('getRecords', names, options);
   }
 
   async getChanges<Of extends NameSpace>(
-    query: ChangeQuery<Of> & OneName & HistoryQuery,
-    options: OperationOptions,
+    { waitMs, everyChange, binaryNames, ...others }: ChangeQuery<Of> & OneName & HistoryQuery,
+    options?: OperationOptions,
   ): Promise<ChangePage<RecordOf<Of>>> {
-    const { waitMs = 0, everyChange, binaryNames, ...others } = query;
-    if (!Number.isInteger(waitMs) || waitMs < 0)
-      throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
-    const members = membersOf({
-      every_change: everyChange === false ? undefined : everyChange,
-      binary_names: binaryNames,
-      ...others,
-    });
-    const call = { path: '/feed', members } as const;
-    const caller = this.connection.records;
-    const page = await (waitMs === 0
-      ? caller.read(call, options)
-      : caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
-    return page as unknown as ChangePage<RecordOf<Of>>;
+    const every = everyChange === false ? undefined : everyChange;
+    const query = { every_change: every, binary_names: binaryNames, wait_ms: waitMs, ...others };
+    return this.call('getChanges', query, options) as Promise<ChangePage<RecordOf<Of>>>;
   }
 
   async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
@@ -89,19 +93,19 @@ export class RecordCalls {
     return outcome as TransactionOutcome;
   }
 
-  getVersions<Of extends NameSpace>(
-    query: { readonly of: Of; readonly name: string },
-    options: OperationOptions,
-  ): Promise<VersionPage<RecordOf<Of>>> {
-    return this.read('/versions', query, options);
+  getVersions(query: ArgumentOf<'getVersions'>, options?: OperationOptions): Promise<VersionsAndRenames> {
+    return this.call('getVersions', query, options);
   }
 
-  getHistory({ names = {}, ...options }: OperationOptions & ArchivedNames): Promise<HistoryStatus> {
-    return this.read('/history', names, options);
+  getHistory({ names = {}, ...options }: OperationOptions & ArchivedNames = {}): Promise<HistoryStatus> {
+    return this.call('getHistory', names, options);
   }
 
-  holdHistory(query: object, options: OperationOptions): Promise<{ revision: number; for_ms: number }> {
-    return this.writeIdempotent('/history/hold', query, options);
+  holdHistory(
+    query: ArgumentOf<'holdHistory'>,
+    options?: OperationOptions,
+  ): Promise<ResultOf<'holdHistory'>> {
+    return this.call('holdHistory', query, options);
   }
 
   /** @param client grants and revokes the lease; a subclass of `MetadataClient` must see these calls */
@@ -109,12 +113,12 @@ export class RecordCalls {
     return acquireLease(client, this.renewals, this.connection.held, ttlMs, options);
   }
 
-  async grantLease(ttlMs: number, options: OperationOptions): Promise<GrantedLease> {
-    return this.write('/leases/grant', { ttl_ms: requireTimeToLive(ttlMs) }, options);
+  async grantLease(ttlMs: number, options?: OperationOptions): Promise<GrantedLease> {
+    return this.call('grantLease', { ttl_ms: requireTimeToLive(ttlMs) }, options);
   }
 
   async revokeLease(id: string, options: OperationOptions = {}): Promise<number> {
-    return (await this.write<{ deleted: number }>('/leases/revoke', { id }, options)).deleted;
+    return (await this.call('revokeLease', { id }, options)).deleted;
   }
 }
 

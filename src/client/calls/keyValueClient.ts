@@ -1,16 +1,17 @@
 import type { JsonValue, KeyPage } from '../../protocol/command.js';
 import type { KeyStep, TransactionOutcome } from '../../protocol/records.js';
 import { cancellable } from '../api/cancellation.js';
+import { JsonKeys } from '../api/jsonKeys.js';
 import { requireTimeToLive } from '../api/lock.js';
+import { makeMethodsStrict } from '../api/strictMethods.js';
 import { Connection } from '../cluster/connection.js';
 import { abortError, conflict, revisionMismatch } from '../cluster/errors.js';
-import { CONNECTION } from '../cluster/internals.js';
-import { pageIn, transactionCall } from '../cluster/jsonCalls.js';
+import { CONNECTION, JSON_KEYS } from '../cluster/internals.js';
+import { transactionCall } from '../cluster/jsonCalls.js';
 import type { OperationOptions } from '../cluster/operation.js';
 import { requireKnownOptions } from '../cluster/optionNames.js';
 import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
-import { described, isPlainObject, jsonOf, type KeyPageQuery } from '../cluster/values.js';
-import { makeMethodsStrict } from './strictMethods.js';
+import { described, isPlainObject, type KeyPageQuery } from '../cluster/values.js';
 
 /** The options of a {@link KeyValueClient} with the complete list of servers. */
 export type KeyValueClientOptions = SurfStoreClientOptions;
@@ -34,8 +35,6 @@ export interface PutOptions extends DeleteOptions {
  */
 type Storable = JsonValue | object;
 
-type KeyCaller = Connection['keys'];
-
 /**
  * A client of the key/value service. A value can be anything that JSON can represent.
  *
@@ -53,6 +52,7 @@ type KeyCaller = Connection['keys'];
  */
 export class KeyValueClient {
   private readonly [CONNECTION]: Connection;
+  private readonly [JSON_KEYS]: JsonKeys;
 
   /** @internal @hidden Shares a connection, which `close` closes. */
   constructor(connection: Connection);
@@ -68,6 +68,7 @@ export class KeyValueClient {
   constructor(options: KeyValueClientOptions);
   constructor(...args: readonly unknown[]) {
     this[CONNECTION] = Connection.from(args);
+    this[JSON_KEYS] = new JsonKeys(this[CONNECTION].keys);
   }
 
   /**
@@ -75,7 +76,7 @@ export class KeyValueClient {
    * checked at run time.
    */
   async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
-    return (await this[CONNECTION].keys.read({ type: 'get', key }, options)) as T | undefined;
+    return (await this[JSON_KEYS].get(key, options)) as T | undefined;
   }
 
   /** Returns one page of keys, ordered by code point. The read is linearizable. */
@@ -83,7 +84,7 @@ export class KeyValueClient {
     if (!isPlainObject(query))
       throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
     requireKnownOptions(query, ['prefix', 'after', 'limit']);
-    return pageIn(await this[CONNECTION].keys.read({ type: 'list', query: { ...query } }, options));
+    return this[JSON_KEYS].list(query, options);
   }
 
   /**
@@ -109,7 +110,7 @@ export class KeyValueClient {
       ...(ifRevision !== undefined && { ifRevision }),
       ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
     };
-    if (Object.keys(terms).length === 0) return write(this[CONNECTION].keys, 'put', key, value, options);
+    if (Object.keys(terms).length === 0) return this[JSON_KEYS].write('put', key, value, options);
     return transact(this[CONNECTION].keys, { key, value: value as JsonValue, ...terms }, options);
   }
 
@@ -119,7 +120,7 @@ export class KeyValueClient {
    * @throws {@link ClientError} `refused` if the key's value is not an array
    */
   append(key: string, item: Storable, options: OperationOptions = {}): Promise<void> {
-    return write(this[CONNECTION].keys, 'append', key, item, options);
+    return this[JSON_KEYS].write('append', key, item, options);
   }
 
   /**
@@ -130,10 +131,7 @@ export class KeyValueClient {
    */
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     const { ifRevision } = options;
-    if (ifRevision === undefined)
-      return (
-        (await this[CONNECTION].keys.write((request) => ({ type: 'delete', key, request }), options)) === true
-      );
+    if (ifRevision === undefined) return this[JSON_KEYS].delete(key, options);
     await transact(this[CONNECTION].keys, { key, ifRevision, delete: true }, options);
     return ifRevision > 0;
   }
@@ -170,18 +168,7 @@ async function* keysOf(
   }
 }
 
-async function transact(caller: KeyCaller, step: KeyStep, options: OperationOptions): Promise<void> {
+async function transact(caller: Connection['keys'], step: KeyStep, options: OperationOptions): Promise<void> {
   const { applied } = (await caller.write(transactionCall([step]), options)) as TransactionOutcome;
   if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
-}
-
-async function write(
-  caller: KeyCaller,
-  type: 'put' | 'append',
-  key: string,
-  value: Storable,
-  options: OperationOptions,
-): Promise<void> {
-  const json = jsonOf(value);
-  await caller.write((request) => ({ type, key, json, request }), options);
 }

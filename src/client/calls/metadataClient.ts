@@ -31,12 +31,11 @@ import type {
   WatchQuery,
 } from '../api/queries.js';
 import { RecordCalls, requireObject, watchRecords } from '../api/recordCalls.js';
+import { makeMethodsStrict } from '../api/strictMethods.js';
 import { Connection } from '../cluster/connection.js';
 import { CONNECTION, FOR_LOCK, RECORDS } from '../cluster/internals.js';
 import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
-import { jsonOf } from '../cluster/values.js';
-import { makeMethodsStrict } from './strictMethods.js';
 
 /** The options of a {@link MetadataClient} with the complete list of servers. */
 export type MetadataClientOptions = SurfStoreClientOptions;
@@ -177,7 +176,7 @@ export class MetadataClient {
     options: OperationOptions & { readonly all?: boolean | undefined } = {},
   ): Promise<number> {
     const query = { prefix, all: options.all };
-    return (await this[RECORDS].write<{ deleted: number }>('/delete-prefix', query, options)).deleted;
+    return (await this[RECORDS].call('deletePrefix', query, options)).deleted;
   }
 
   /** Reads a page of the versions of one name, newest first; with `before`, only those below that revision. */
@@ -190,7 +189,8 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<VersionPage<RecordOf<Of>>> {
-    return this[RECORDS].getVersions(requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
+    const page = this[RECORDS].getVersions(requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
+    return page as Promise<VersionPage<RecordOf<Of>>>;
   }
 
   /** Summarizes the recent changes under a prefix, including deletions. `limit` is from 1 to 1,000 bursts, by default 30. */
@@ -203,12 +203,12 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<Activity> {
-    return this[RECORDS].read('/history/activity', requireObject(query, "{ of: 'keys' }"), options);
+    return this[RECORDS].call('getActivity', requireObject(query, "{ of: 'keys' }"), options);
   }
 
   /** Counts the old versions that {@link SurfStoreClient.forgetDeleted} would discard. Needs the permission `operate`. */
   async previewForget(olderThanMs: number, options: OperationOptions = {}): Promise<ForgetPreview> {
-    return this[RECORDS].read('/history/preview-forget', { seconds: Math.ceil(olderThanMs / 1000) }, options);
+    return this[RECORDS].call('previewForget', { seconds: Math.ceil(olderThanMs / 1000) }, options);
   }
 
   /** Reads the budget, the size and the oldest revision of the history of files, and of keys, and of their archives. */
@@ -218,7 +218,7 @@ export class MetadataClient {
 
   /** Changes how much history the cluster keeps. Needs the permission `operate`. */
   async keepHistory(settings: HistorySettings, options: OperationOptions = {}): Promise<HistoryStatus> {
-    return this[RECORDS].write('/history/keep', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
+    return this[RECORDS].call('keepHistory', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
   }
 
   /**
@@ -230,8 +230,7 @@ export class MetadataClient {
     query: { readonly of?: NameSpace; readonly at?: Moment },
     options: OperationOptions = {},
   ): Promise<HistoryStatus> {
-    jsonOf(requireObject(query, "{ of: 'keys', at: 120 }"), 'query');
-    return this[RECORDS].writeIdempotent('/history/compact', query, options);
+    return this[RECORDS].call('compactHistory', requireObject(query, "{ of: 'keys', at: 120 }"), options);
   }
 
   /**
@@ -277,7 +276,7 @@ export class MetadataClient {
 
   /** Restarts the time to live of a lease; see {@link isLeaseNotFound}. */
   async renewLease(id: string, options: OperationOptions = {}): Promise<GrantedLease> {
-    return this[RECORDS].writeIdempotent('/leases/renew', { id }, forRenewal(options));
+    return this[RECORDS].call('renewLease', { id }, forRenewal(options));
   }
 
   /**
@@ -298,7 +297,7 @@ export class MetadataClient {
     } = {},
     options: OperationOptions = {},
   ): Promise<LeasePage> {
-    return this[RECORDS].read('/leases', requireObject(query, '{ limit: 100 }'), options);
+    return this[RECORDS].call('getLeases', requireObject(query, '{ limit: 100 }'), options);
   }
 
   /**

@@ -178,31 +178,32 @@ export class Discovery {
       replies.find((reply) => reply.status?.id === id)?.at;
     const byId = (choose: (member: ServerInfo) => Endpoint | undefined): AddressesById =>
       new Map(members.map((member) => [member.id, choose(member)]));
-    const merged = byId((member) => givenFor(member.id) ?? member);
-    const isDirect = ({ at, status: its }: Reply): boolean => its !== undefined && isOwnAddress(at, its);
-    if (replies.some(isDirect) || members.every(({ id }) => givenFor(id) !== undefined)) return merged;
+    const givenOrOwn = byId((member) => givenFor(member.id) ?? member);
+
+    // A server that answers at its own address shows that the peers' addresses work from here.
+    const isDirect = replies.some(({ at, status: its }) => its !== undefined && isOwnAddress(at, its));
+    const areAllGiven = members.every(({ id }) => givenFor(id) !== undefined);
+    if (isDirect || areAllGiven) return givenOrOwn;
 
     const isSelf = (probe: Reply): boolean => isSameProcess(probe.status, status);
     const probes = await this.askAll(members, PROBE_SILENCE_MS, signal, isSelf);
     // The given address may be that of a load balancer, which does not always lead to the same server.
     if (probes.some(isSelf)) return byId((member) => member);
-    const probeOf = (id: number): Reply | undefined =>
-      probes[members.findIndex((member) => member.id === id)];
-    const isMember = ({ id }: ServerInfo): boolean => {
-      const its = probeOf(id)?.status;
-      return its?.id === id && isSameCluster(its, status);
-    };
-    const isForeign = probeOf(status.id)?.status !== undefined;
-    if (!isForeign && members.some(isMember)) return merged;
+
+    // The own addresses are trusted if one leads to its member, and none to a stranger in place of the given server.
+    const probeOf = new Map(members.map(({ id }, at) => [id, probes[at]]));
+    const leadsToStranger = probeOf.get(status.id)?.status !== undefined;
+    const leadsToMember = [...probeOf].some(
+      ([id, probe]) => probe?.status?.id === id && isSameCluster(probe.status, status),
+    );
+    if (leadsToMember && !leadsToStranger) return givenOrOwn;
 
     // A given address without an answer belongs to one of the remaining servers. Their own addresses are kept only if
     // trying them costs nothing.
-    const spare = replies.filter((reply) => reply.status === undefined).map(({ at }) => at);
+    const unanswered = replies.filter((reply) => reply.status === undefined).map(({ at }) => at);
+    const isHarmless = ({ id }: ServerInfo): boolean => failsAtOnce(probeOf.get(id)) && !leadsToStranger;
     return byId(
-      (member) =>
-        givenFor(member.id) ??
-        spare.shift() ??
-        (failsAtOnce(probeOf(member.id)) && !isForeign ? member : undefined),
+      (member) => givenFor(member.id) ?? unanswered.shift() ?? (isHarmless(member) ? member : undefined),
     );
   }
 

@@ -2,6 +2,7 @@
 // of its own. `#private` members would fail on a `Proxy` of a client.
 export const CONNECTION = Symbol('connection');
 export const RECORDS = Symbol('records');
+export const JSON_KEYS = Symbol('jsonKeys');
 
 /** Marks the options of a lock's calls, which pass through the methods that a subclass has overridden. */
 export const FOR_LOCK = Symbol('forLock');

@@ -1,5 +1,6 @@
 // The calls that travel as JSON over HTTP: messages to the key/value service, and the routes that use revisions.
 import { noteHeaders } from '../../protocol/authors.js';
+import { OPERATIONS } from '../../protocol/operations/operations.js';
 import { HttpError } from '../../wire/http/client.js';
 import { lineOf } from '../../wire/http/idleTimeoutRequest.js';
 import { errorTable, type FailureOutcome } from '../../protocol/errors.js';
@@ -85,7 +86,7 @@ function textOf(message: KeyValueMessage, timeoutMs: number): string {
 export interface RecordCall {
   /** The note of this call alone. */
   readonly note?: string | undefined;
-  readonly path: keyof typeof RESULT_MEMBERS;
+  readonly path: string;
   /** The members of the body as JSON, without the braces, so that every attempt sends the same values. */
   readonly members: string;
   readonly request?: RequestId | string | undefined;
@@ -93,29 +94,10 @@ export interface RecordCall {
   readonly waitMs?: number;
 }
 
-/** A member that every result of a path has. */
-const RESULT_MEMBERS = {
-  '/sessions': 'clientId',
-  '/records': 'revision',
-  '/feed': 'cursor',
-  '/transactions': 'applied',
-  '/delete-prefix': 'deleted',
-  '/versions': 'versions',
-  '/history': 'revision',
-  '/history/keep': 'revision',
-  '/history/compact': 'revision',
-  '/history/hold': 'revision',
-  '/history/activity': 'bursts',
-  '/history/preview-forget': 'versions',
-  '/leases': 'leases',
-  '/leases/grant': 'id',
-  '/leases/renew': 'id',
-  '/leases/renew-many': 'ended',
-  '/leases/revoke': 'deleted',
-  '/tokens': 'tokens',
-  '/tokens/add': 'applied',
-  '/tokens/remove': 'applied',
-} as const;
+/** A member that every result of a path has. `/sessions` is the only other path. */
+const RESULT_MEMBERS = new Map<string, string>(
+  Object.values(OPERATIONS).map(({ path, result }) => [path, result.member]),
+);
 
 async function sendRecordCall(
   pool: ConnectionPool,
@@ -142,7 +124,8 @@ async function sendRecordCall(
   if (page instanceof HttpError) return { failure: denialOf(page) ?? lostCall(page) };
   if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
   const result = parsed(page.text);
-  if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
+  if (!isObject(result) || !((RESULT_MEMBERS.get(path) ?? 'clientId') in result))
+    throw unexpected(`a result of ${path}`);
   if ('warning' in result) warnOnce(String(result['warning']));
   return { value: result as MessageAnswer };
 }

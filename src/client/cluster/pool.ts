@@ -233,3 +233,8 @@ function failureOfFault(fault: XmlRpcFault): Failure {
   // An internal error may occur at any stage of a call; the other faults outside the table refuse the call itself.
   return refusal(fault, fault.faultCode === FAULT_CODES.INTERNAL_ERROR ? 'unknown' : 'notDone');
 }
+
+/** The call of a method of SurfStore, whose name has no prefix here. */
+export function rpcCall(name: string, ...params: readonly XmlRpcValue[]): RpcCall {
+  return { methodName: `surfstore.${name}`, params };
+}

@@ -1,9 +1,9 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
-import { ALL_CHANGES } from '../../protocol/allChanges.js';
 import { ANONYMOUS } from '../../protocol/authors.js';
 import { RevokedTokenError, ServiceError } from '../../protocol/errors.js';
+import { OPERATIONS } from '../../protocol/operations/operations.js';
 import { type Right, isGrantedAnywhere } from '../../util/grants.js';
 import { digestOfToken } from '../../util/tokenDigest.js';
 import type { Caller } from '../../wire/http/clientCall.js';
@@ -24,7 +24,7 @@ const WRONG = '(wrong)';
 const HOW = 'send it as the password of Basic, or as Bearer';
 const AUDITED_CHARS_MAX = 300;
 /** The call that `backup follow` repeats, as it is logged for HTTP and for XML-RPC. */
-const POLLS = [`POST ${ALL_CHANGES.path}`, `surfstore.${ALL_CHANGES.name}(...)`];
+const POLLS = [`POST ${OPERATIONS.getAllChanges.path}`, 'surfstore.getallchanges(...)'];
 const REALM = 'realm="surfstore"';
 
 /**

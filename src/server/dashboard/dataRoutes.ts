@@ -1,11 +1,15 @@
 import { type Principal, isAtLeast } from '../../config/tokensFile.js';
+import { optional, checkWord } from '../../protocol/argumentChecks.js';
 import { readQuery } from '../../protocol/binaryNames.js';
+import { checkMembers } from '../../protocol/operations/members.js';
+import { OPERATIONS } from '../../protocol/operations/operations.js';
+import type { NameSpace } from '../../protocol/records.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { sendLongJson, answerError } from '../api/http/jsonCall.js';
 import type { BrowseService } from '../service/browseService.js';
 import type { RequestContext } from '../service/context.js';
 import type { FolderPage, Permissions } from '../service/browseTypes.js';
-import { checkSpace, checkVersionQuery, checkActivityQuery, optional } from '../service/revisionInput.js';
+import { activityQueryOf, versionQueryOf } from '../service/historyService.js';
 
 type DataRoute = (
   query: ReadonlyMap<string, string>,
@@ -17,19 +21,25 @@ type DataRoute = (
 export class DataRoutes {
   private readonly routes = new Map<string, DataRoute>([
     ['folder', (query, context) => this.folder(query, context)],
-    [
-      'record',
-      (query, context) => this.service.record(checkSpace(query.get('of')), query.get('name') ?? '', context),
-    ],
+    ['record', (query, context) => this.service.record(spaceIn(query), query.get('name') ?? '', context)],
     [
       'versions',
-      (query, context) => this.service.versions(checkVersionQuery(Object.fromEntries(query)), context),
+      (query, context) =>
+        this.service.versions(
+          versionQueryOf(checkMembers(OPERATIONS.getVersions.members, Object.fromEntries(query))),
+          context,
+        ),
     ],
     [
       'activity',
       (query, context) =>
         this.service.activity(
-          checkActivityQuery({ ...Object.fromEntries(query), limit: optional(query.get('limit'), Number) }),
+          activityQueryOf(
+            checkMembers(OPERATIONS.getActivity.members, {
+              ...Object.fromEntries(query),
+              limit: optional(query.get('limit'), Number),
+            }),
+          ),
           context,
         ),
     ],
@@ -67,8 +77,12 @@ export class DataRoutes {
       after: query.get('after'),
       showsDeleted: query.get('deleted') === 'true',
     };
-    return this.service.folder(checkSpace(query.get('of')), asked, context);
+    return this.service.folder(spaceIn(query), asked, context);
   }
+}
+
+function spaceIn(query: ReadonlyMap<string, string>): NameSpace {
+  return checkWord('of', query.get('of'), ['files', 'keys']);
 }
 
 function permissionsOf({ level, grants, author }: Principal, { request }: HttpCall): Permissions {

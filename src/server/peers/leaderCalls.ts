@@ -24,6 +24,8 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
+import { noRoom } from '../../wire/http/message.js';
+import { TOO_MANY_REQUESTS } from '../../wire/ticket.js';
 import type { BlockReport } from '../blocks/removalCheck.js';
 import { reasonOf } from '../../health/sampleAnswers.js';
 import { base64OfParts } from './frames.js';
@@ -53,11 +55,7 @@ const ATTEMPT_MS = 3_000;
  */
 const CHARS_PER_MS = 256;
 
-/** The page with which a server refuses a request before parsing it. A proxy's 503 would not prove that nothing was done. */
-const NOT_ADMITTED =
-  /HTTP status 503: (?:overloaded: (.+)|(The server holds too many unfinished requests.+))/;
-/** How the fault begins if the wait ends later, while the request is being parsed. */
-const STILL_BUSY = 'other large requests came first';
+const OVERLOADED = `${errorTable.overloaded.word}: `;
 
 type Send = (client: PeerClient) => PendingCall<ParsedValue>;
 
@@ -215,7 +213,8 @@ function isRefusal(error: unknown): boolean {
 
 /**
  * Translates the error of a call that the leader rejected or did not answer. A fault that is not in the error table is
- * passed through unchanged, because a retry would fail in the same way.
+ * passed through unchanged, because a retry would fail in the same way. A busy leader shares its code with a full store,
+ * so the texts of its refusals belong to the protocol between peers.
  */
 function errorOf(leader: number, error: Error): Error {
   if (error instanceof LinkCutError) return new ServiceError('timedOut', error.message);
@@ -224,7 +223,7 @@ function errorOf(leader: number, error: Error): Error {
     const kind = errorKindOf(error.faultCode);
     if (kind === undefined) return error;
     const explanation = error.faultString.replace(`${errorTable[kind].word}: `, '');
-    if (kind === 'overloaded' && explanation.startsWith(STILL_BUSY))
+    if (kind === 'overloaded' && explanation.startsWith(TOO_MANY_REQUESTS))
       return new LeaderBusyError(leader, explanation);
     return new ServiceError(
       kind,
@@ -233,8 +232,10 @@ function errorOf(leader: number, error: Error): Error {
       kind === 'overloaded' ? storeLimitIn(explanation) : undefined,
     );
   }
-  const refusal = NOT_ADMITTED.exec(error.message);
-  if (refusal !== null) return new LeaderBusyError(leader, refusal[1] ?? refusal[2] ?? '');
+  // A proxy's 503 would not prove that nothing was done, so only a server's own two pages count.
+  const page = error.message.split('HTTP status 503: ')[1] ?? '';
+  if (page === noRoom.reason || page.startsWith(OVERLOADED))
+    return new LeaderBusyError(leader, page.replace(OVERLOADED, ''));
   const wasSent = !(error instanceof XmlRpcTransportError) || (error.sent && error.status !== MISDIRECTED);
   const explanation = `server ${leader} does not answer: ${error.message}`;
   return new ServiceError(wasSent ? 'timedOut' : 'noLeader', explanation);

@@ -10,7 +10,8 @@ import type {
   Moment,
   ForgetPreview,
 } from '../../protocol/history.js';
-import { TooLargeError } from '../../protocol/inputError.js';
+import { TooLargeError, InputError } from '../../protocol/inputError.js';
+import { type CheckedArgumentOf, POSITION_ADVICE } from '../../protocol/operations/operations.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { inSlices } from '../../util/slices/inSlices.js';
@@ -34,8 +35,9 @@ import {
   renamedFrom,
 } from '../stateMachine/pastReads.js';
 import { buildAnswer } from './answerMemory.js';
-import type { RequestContext } from './context.js';
+import type { RequestContext, Caller } from './context.js';
 import { previewForget } from './forgetting.js';
+import { type Handlers, selectNames } from './handlers.js';
 import { requireName, requireAnyPrefix, requireLevel, permits, readablePrefixes } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import type { RecordService } from './recordService.js';
@@ -203,4 +205,47 @@ export class HistoryService {
     });
     return historyStatusOf(this.replica.state);
   }
+}
+
+/** @param reportOf what a continuous backup has said about itself beside its call */
+export function historyHandlers(
+  service: HistoryService,
+  reportOf: (caller: Caller) => BackupReport | undefined,
+): Handlers<'history'> {
+  return {
+    getVersions: (argument, context) => service.versions(versionQueryOf(argument), context),
+    getActivity: (argument, context) => service.activity(activityQueryOf(argument), context),
+    getAllChanges: ({ after, timeline }, context) => {
+      const position = after !== undefined && typeof timeline === 'string' ? { after, timeline } : undefined;
+      if (position === undefined && (after ?? timeline) !== undefined) throw new InputError(POSITION_ADVICE);
+      return service.allChanges(position, context, reportOf(context.caller));
+    },
+    previewForget: ({ seconds }, context) => service.previewForget(1000 * seconds, context),
+    getHistory: ({ prefix, name, noted }, context) =>
+      service.status(context, { ...selectNames(prefix, name), isNoted: noted }),
+    keepHistory: (settings, context) => {
+      if (Object.values(settings).every((value) => value === undefined))
+        throw new InputError('give at least one of files_bytes, keys_bytes, files_for_ms and keys_for_ms');
+      return service.keep(settings, context);
+    },
+    compactHistory: ({ of, at }, context) =>
+      service.compact(of === undefined ? ['files', 'keys'] : [of], at, context),
+    holdHistory: ({ of, prefix, name, at }, context) =>
+      service.hold({ of, ...selectNames(prefix, name) }, at, context),
+  };
+}
+
+export function versionQueryOf({
+  before = Number.MAX_SAFE_INTEGER,
+  ...query
+}: CheckedArgumentOf<'getVersions'>): VersionQuery {
+  return { ...query, before };
+}
+
+export function activityQueryOf({
+  by_kind,
+  by_note,
+  ...query
+}: CheckedArgumentOf<'getActivity'>): ActivityQuery {
+  return { ...query, byKind: by_kind, byNote: by_note };
 }

@@ -1,4 +1,5 @@
 import { hash, randomBytes } from 'node:crypto';
+import { checkLeaseId, checkPageLimit, optional } from '../../protocol/argumentChecks.js';
 import type { RequestId } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { GrantedLease, LeaseInfo, LeasePage } from '../../protocol/history.js';
@@ -9,6 +10,7 @@ import type { LeaseTimer } from '../revisions/leaseTimer.js';
 import { buildAnswer } from './answerMemory.js';
 import { leaseNotFound, removedCountIn } from './commandResults.js';
 import type { RequestContext } from './context.js';
+import type { Handlers } from './handlers.js';
 import { LeaseRenewals } from './leaseRenewals.js';
 import { requireAnyPrefix, requireLease, permits, permitsAll } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
@@ -138,4 +140,20 @@ function leaseIdFor(request: RequestId | undefined): string {
       ? randomBytes(8)
       : hash('sha256', `${request.sequence} ${request.clientId}`, 'buffer');
   return String((bytes.readBigUInt64BE() >> 1n) | 1n);
+}
+
+export function leaseHandlers(service: LeaseService): Handlers<'leases'> {
+  return {
+    grantLease: ({ ttl_ms: ttlMs }, context) => service.grant(ttlMs, context),
+    renewLease: ({ id }, context) => service.renew(id, context),
+    renewLeases: async ({ ids }, context) => {
+      const times = await service.renewAll(ids, context);
+      return { ended: ids.filter((_id, at) => times[at] === undefined) };
+    },
+    revokeLease: async ({ id }, context) => ({ deleted: await service.revoke(id, context) }),
+    getLeases: async ({ id, after, limit }, context) =>
+      id === undefined
+        ? service.list(optional(after, checkLeaseId), checkPageLimit(limit), context)
+        : { leases: [await service.get(id, context)], more: false },
+  };
 }

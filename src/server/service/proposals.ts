@@ -2,6 +2,7 @@ import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import type { ServerOptions } from '../../config/options.js';
 import { expiredBeforeAsking } from '../../driver/leaderRouter.js';
 import type { Urgency } from '../../driver/urgency.js';
+import { checkClientId } from '../../protocol/argumentChecks.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
 import { hasAttachments } from '../../util/bytes/attachments.js';
@@ -17,9 +18,8 @@ import { typeOf } from '../stateMachine/entry/head.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xml/text.js';
 import { checkKey, checkValue } from '../../protocol/keyInput.js';
-import { checkClientId } from './argumentChecks.js';
 import { type Caller, NEVER_HANGS_UP, runJob, type WaitContext } from './context.js';
-import { checkSteps } from './revisionInput.js';
+import { checkSteps } from './stepInput.js';
 
 /** Room for the envelope of a message that carries a single entry, and for the author of that entry. */
 const ENVELOPE_BYTES = 4096;

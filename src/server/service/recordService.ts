@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ServerOptions } from '../../config/options.js';
 import { isAtLeast } from '../../config/tokensFile.js';
 import { systemClock, systemDefer } from '../../driver/clock.js';
 import { Deadline } from '../../driver/deadline.js';
@@ -8,13 +9,14 @@ import { ServiceError } from '../../protocol/errors.js';
 import { doubtfulTimeText, type Moment, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { InputError, TooLargeError } from '../../protocol/inputError.js';
 import { siblingProblem } from '../../protocol/prefixes.js';
-import type {
-  ChangePage,
-  Records,
-  Step,
-  TransactionOutcome,
-  NameSpace,
-  UnchangedPrefix,
+import {
+  type ChangePage,
+  type Records,
+  type Step,
+  type TransactionOutcome,
+  type NameSpace,
+  type UnchangedPrefix,
+  NAMES_MAX,
 } from '../../protocol/records.js';
 import { inSlices } from '../../util/slices/inSlices.js';
 import { FREE_REPLY_BYTES } from '../../wire/replyMemory.js';
@@ -28,11 +30,13 @@ import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { buildAnswer } from './answerMemory.js';
 import { removedCountIn } from './commandResults.js';
-import type { RequestContext } from './context.js';
+import { type RequestContext, runJob } from './context.js';
+import { type Handlers, selectNames } from './handlers.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
 import { findDoubtfulChange, requireCertainTime } from './doubtfulTimes.js';
+import { checkSteps, checkUnchanged } from './stepInput.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -249,4 +253,34 @@ function requireStep(context: RequestContext, step: Step): void {
   const right = Object.keys(step).every((member) => CONDITION_MEMBERS.includes(member)) ? 'read' : 'write';
   if ('file' in step) requireName(context, right, 'files', step.file);
   else requireName(context, right, 'keys', step.key);
+}
+
+export function recordHandlers(service: RecordService, names: ServerOptions['names']): Handlers<'records'> {
+  return {
+    getRecords: ({ files, keys, at }, context) => {
+      const count = files.length + keys.length;
+      if (count > NAMES_MAX)
+        throw new InputError(`this call has ${count} names; at most ${NAMES_MAX} are allowed`);
+      return service.getRecords({ files, keys }, at, context);
+    },
+    getChanges: ({ of, prefix, name, cursor, limit, at, archive, ...others }, context) => {
+      const { every_change: isEveryChange, partial: isPartial, binary_names: withBinary } = others;
+      const query = { of, cursor, limit, at, archive, isEveryChange, isPartial, withBinary };
+      return service.getChanges(Object.assign(query, selectNames(prefix, name)), others.wait_ms, context);
+    },
+    transact: async ({ steps: given, epoch, unchanged }, context) => {
+      const steps = runJob(context.caller, checkSteps(given, names));
+      return service.transact(
+        steps instanceof Promise ? await steps : steps,
+        epoch,
+        context,
+        checkUnchanged(unchanged),
+      );
+    },
+    deletePrefix: async ({ prefix, all }, context) => {
+      if (prefix === '' && all !== true)
+        throw new InputError('the prefix is empty; to delete every key, also set all to true');
+      return { deleted: await service.deletePrefix(prefix, context) };
+    },
+  };
 }

@@ -1,4 +1,5 @@
 import { credentialOf, problemOfRecord, type TokenLine, type Tokens } from '../../config/tokensFile.js';
+import { type JsonObject, requireMembers } from '../../protocol/argumentChecks.js';
 import { InputError } from '../../protocol/inputError.js';
 import type { ExpiringToken } from '../../protocol/sample.js';
 import {
@@ -12,9 +13,9 @@ import type { Replica } from '../replica/replica.js';
 import { definitionOf } from '../stateMachine/commandTable.js';
 import { isDigest, isTokenRecord, TOKENS_MAX } from '../stateMachine/tokenTable.js';
 import type { RequestContext } from './context.js';
+import type { Handlers } from './handlers.js';
 import { requireLevel } from './permissions.js';
 import type { ReplicatedLog } from './replicatedLog.js';
-import { type JsonObject, requireMembers } from './revisionInput.js';
 import type { TokenUses } from './tokenUses.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -181,4 +182,12 @@ function checkToken(given: unknown): TokenRecord {
       : problemOfRecord(given);
   if (problem !== undefined) throw new InputError(`a token is not valid: ${problem}`);
   return given;
+}
+
+export function tokenHandlers(service: TokenService): Handlers<'tokens'> {
+  return {
+    getTokens: (_argument, context) => service.list(context),
+    addTokens: ({ tokens }, context) => service.add(tokens, context).then(() => ({ applied: true })),
+    removeTokens: ({ digests }, context) => service.remove(digests, context).then(() => ({ applied: true })),
+  };
 }

@@ -1,8 +1,9 @@
+import type { FileMap } from '../../client/api/fileMap.js';
 import type { Deadline } from '../../client/cluster/deadline.js';
 import { Rotation } from '../../client/cluster/rounds.js';
 import { SILENCE_MS, StoreRefusal, type StoredBlocks } from '../../client/cluster/httpBlocks.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../../protocol/blocks.js';
-import { ClientError, type ServerInfo, type SurfStoreClient } from '../../client/index.js';
+import { ClientError, type ServerInfo } from '../../client/index.js';
 import { transferMsOf } from '../../wire/net/silence.js';
 
 /** How blocks reach the servers. Every method tries the servers in turn until the signal is aborted. */
@@ -25,7 +26,7 @@ export class CourseBlocks implements BlockTransport {
   private readonly rotation: Rotation;
 
   constructor(
-    private readonly client: SurfStoreClient,
+    private readonly client: FileMap,
     private readonly servers: readonly ServerInfo[],
     private readonly signal: AbortSignal,
     private readonly limiter: Limiter,

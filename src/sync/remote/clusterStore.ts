@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Client } from '../../client/api/connect.js';
 import { HttpBlocks, type StoredBlocks } from '../../client/cluster/httpBlocks.js';
 import { hashListOf } from '../../protocol/hashLists.js';
 import { Batches } from '../../util/batches.js';
@@ -10,15 +11,7 @@ import type { Connection } from '../../client/cluster/connection.js';
 import type { Deadline } from '../../client/cluster/deadline.js';
 import { discoverServers } from '../../client/cluster/discovery.js';
 import { isEpochMoved } from '../../client/cluster/errors.js';
-import {
-  ClientError,
-  type ForgottenNames,
-  KeyValueClient,
-  MetadataClient,
-  type NamedUpdate,
-  type ServerInfo,
-  SurfStoreClient,
-} from '../../client/index.js';
+import { ClientError, type ForgottenNames, type NamedUpdate, type ServerInfo } from '../../client/index.js';
 import { onAbort, withDeadline } from '../../client/cluster/operation.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type BlockTransport, CourseBlocks, type Limiter } from './blockTransport.js';
@@ -68,9 +61,7 @@ export class ClusterStore implements Store {
   private readonly ended = new AbortController();
   private readonly stopListening: () => void;
   private readonly limits = { deadlineMs: Number.POSITIVE_INFINITY, signal: this.ended.signal };
-  private readonly client: SurfStoreClient;
-  private readonly keys: KeyValueClient;
-  private readonly metadata: MetadataClient;
+  private readonly client: Client;
   /** The purge counter after the last listing, which is also a counter from before the next one. */
   private lastForgotten: ForgottenNames | undefined;
   private blocks: BlockTransport | undefined;
@@ -90,9 +81,7 @@ export class ClusterStore implements Store {
 
   constructor(private readonly options: ClusterStoreOptions) {
     const { connection, signal } = options;
-    this.client = new SurfStoreClient(connection);
-    this.keys = new KeyValueClient(connection);
-    this.metadata = new MetadataClient(connection);
+    this.client = new Client(connection);
     setMaxListeners(0, this.ended.signal);
     this.stopListening = onAbort(signal, () => this.ended.abort(signal.reason));
   }
@@ -123,7 +112,7 @@ export class ClusterStore implements Store {
   private async listOne(name: string): Promise<RemoteMap> {
     if (!(await this.supportsRequestIds())) return this.readWhole();
     const records = await this.reportingWaits(() =>
-      this.metadata.getRecords({ files: [name] }, this.limits),
+      this.client.call('getRecords', { files: [name] }, this.limits),
     ).catch(undefinedIf(hasCode('refused')));
     if (records === undefined) return this.readWhole();
     return remoteMapOf(
@@ -139,7 +128,7 @@ export class ClusterStore implements Store {
   }
 
   private async readWhole(): Promise<RemoteMap> {
-    return remoteMapOf(await this.reportingWaits(() => this.client.getFileInfoMap(this.limits)));
+    return remoteMapOf(await this.reportingWaits(() => this.client.fileMap.getFileInfoMap(this.limits)));
   }
 
   /** Undefined if the cluster refuses the change feed, or a proxy refuses its path. */
@@ -150,7 +139,7 @@ export class ClusterStore implements Store {
     const map = await cache
       .read({
         page: (cursor) =>
-          this.reportingWaits(() => this.metadata.getChanges({ ...query, cursor }, this.limits)),
+          this.reportingWaits(() => this.client.records.getChanges({ ...query, cursor }, this.limits)),
         whole: () => this.readWhole().catch(undefinedIf(isTooLarge)),
       })
       .catch(undefinedIf(hasCode('refused')));
@@ -161,7 +150,7 @@ export class ClusterStore implements Store {
   /** The cluster's tombstone purge counter. Undefined for other implementations. */
   private async forgotten(): Promise<ForgottenNames | undefined> {
     if (!(await this.supportsRequestIds())) return undefined;
-    return this.reportingWaits(() => this.client.getForgotten(this.limits));
+    return this.reportingWaits(() => this.client.fileMap.getForgotten(this.limits));
   }
 
   async update(update: FileUpdate, deadline?: Deadline): Promise<UpdateResult> {
@@ -173,7 +162,7 @@ export class ClusterStore implements Store {
       const isApplied = await this.reportingWaits(
         async () =>
           (await this.updates.add({ request, name, version, hashList, epoch })) ??
-          (await this.client.updateFileNamed(request, name, version, hashList, { ...limits, epoch })),
+          (await this.client.fileMap.updateFileNamed(request, name, version, hashList, { ...limits, epoch })),
       );
       return isApplied ? 'applied' : 'refused';
     } catch (error) {
@@ -199,22 +188,22 @@ export class ClusterStore implements Store {
   async clusterId(mayName: boolean): Promise<string | undefined> {
     if (!(await this.supportsRequestIds())) return undefined;
     const read = async (): Promise<string | undefined> => {
-      const list = await this.reportingWaits(() => this.keys.get(CLUSTER_KEY, this.limits));
+      const list = await this.reportingWaits(() => this.client.jsonKeys.get(CLUSTER_KEY, this.limits));
       const first: unknown = Array.isArray(list) ? list[0] : undefined;
       return typeof first === 'string' ? first : undefined;
     };
     const known = await read();
     if (known !== undefined || !mayName) return known;
     // A client that may only read leaves the naming to the first client that may write.
-    await this.reportingWaits(() => this.keys.append(CLUSTER_KEY, this.options.newId(), this.limits)).catch(
-      undefinedIf(hasCode('denied')),
-    );
+    await this.reportingWaits(() =>
+      this.client.jsonKeys.write('append', CLUSTER_KEY, this.options.newId(), this.limits),
+    ).catch(undefinedIf(hasCode('denied')));
     return read();
   }
 
   private async updateTogether(updates: readonly ListedUpdate[]): Promise<readonly (boolean | undefined)[]> {
     try {
-      if (updates.length > 1) return await this.client.updateFilesNamed(updates, this.limits);
+      if (updates.length > 1) return await this.client.fileMap.updateFilesNamed(updates, this.limits);
     } catch (error) {
       if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
       // Sending them one by one shows which is refused, and why. Each has its own request id, so it takes effect once.
@@ -228,7 +217,7 @@ export class ClusterStore implements Store {
       try {
         const hashes = hashListOf(content);
         const isApplied = await this.reportingWaits(() =>
-          this.client.updateFile(name, version, hashes, this.limits),
+          this.client.fileMap.updateFile(name, version, hashes, this.limits),
         );
         return isApplied ? 'applied' : 'refused';
       } catch (error) {
@@ -260,7 +249,9 @@ export class ClusterStore implements Store {
       await chooseServer();
       return http.isOffered(signal, () => sleep(STATUS_MS, undefined, { signal }).then(chooseServer));
     });
-    this.blocks ??= isOffered ? http : new CourseBlocks(this.client, connection.servers, signal, limiter);
+    this.blocks ??= isOffered
+      ? http
+      : new CourseBlocks(this.client.fileMap, connection.servers, signal, limiter);
     return this.blocks;
   }
 
@@ -272,7 +263,7 @@ export class ClusterStore implements Store {
     return connection.rotation().until(
       async ({ id }, { denials }) => {
         try {
-          await this.client.status(id, { deadlineMs: this.statusMs, signal });
+          await this.client.cluster.status(id, { deadlineMs: this.statusMs, signal });
           return true;
         } catch (error) {
           if (error instanceof TypeError) return false;

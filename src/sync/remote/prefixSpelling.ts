@@ -1,6 +1,7 @@
 // Finds the store's spelling of a prefix that was typed in another letter case or Unicode form.
+import { Client } from '../../client/api/connect.js';
 import type { Connection } from '../../client/cluster/connection.js';
-import { ClientError, MetadataClient } from '../../client/index.js';
+import { ClientError } from '../../client/index.js';
 import { contentIn } from '../../protocol/hashLists.js';
 import type { Store } from './store.js';
 
@@ -48,10 +49,10 @@ export async function otherSpellingInFeed(
   connection: Connection,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const client = new MetadataClient(connection);
+  const client = new Client(connection);
   try {
     return await otherSpellingOf(prefix, async (start, limit) => {
-      const { records } = await client.getChanges({ of: 'files', prefix: start, limit }, { signal });
+      const { records } = await client.records.getChanges({ of: 'files', prefix: start, limit }, { signal });
       return records.map((record) => ({
         isDeleted: 'removed' in record || contentIn(record.hashlist) === null,
       }));

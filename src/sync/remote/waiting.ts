@@ -1,4 +1,4 @@
-import { ClientError, type ServerInfo, type ServerStatus, type SurfStoreClient } from '../../client/index.js';
+import { ClientError, type ServerInfo, type ServerStatus, type Client } from '../../client/index.js';
 import { messageOf } from '../../util/errors.js';
 import { addressOf } from '../../wire/net/connections.js';
 
@@ -12,7 +12,7 @@ export type ServerReport = Pick<ServerStatus, 'id' | 'crashed' | 'role' | 'leade
  * accepts calls
  */
 export async function askWhyWaiting(
-  client: SurfStoreClient,
+  client: Client,
   servers: readonly ServerInfo[],
   deadlineMs: number,
 ): Promise<string | undefined> {
@@ -48,13 +48,9 @@ function unreachableLeader(
 /**
  * A server without a free connection still reports its status, so probe it with the cheapest call that it would refuse.
  */
-async function refusalOf(
-  client: SurfStoreClient,
-  leader: number,
-  deadlineMs: number,
-): Promise<string | undefined> {
+async function refusalOf(client: Client, leader: number, deadlineMs: number): Promise<string | undefined> {
   try {
-    await client.hasBlocks(leader, [], { deadlineMs });
+    await client.fileMap.hasBlocks(leader, [], { deadlineMs });
   } catch (error) {
     if (error instanceof ClientError && error.code === 'unreachable')
       return `server ${leader} leads, but does not answer (${messageOf(error.cause)})`;
@@ -63,20 +59,16 @@ async function refusalOf(
 }
 
 /** Undefined when the server does not answer in time. */
-async function reportOf(
-  client: SurfStoreClient,
-  id: number,
-  deadlineMs: number,
-): Promise<ServerReport | undefined> {
+async function reportOf(client: Client, id: number, deadlineMs: number): Promise<ServerReport | undefined> {
   try {
-    return await client.status(id, { deadlineMs });
+    return await client.cluster.status(id, { deadlineMs });
   } catch (error) {
     if (error instanceof ClientError && error.code !== 'refused') return undefined;
   }
   // Other implementations of the assignment have no status call.
   try {
-    const crashed = await client.isCrashed(id, { deadlineMs });
-    const isLeader = !crashed && (await client.isLeader(id, { deadlineMs }));
+    const crashed = await client.cluster.isCrashed(id, { deadlineMs });
+    const isLeader = !crashed && (await client.cluster.isLeader(id, { deadlineMs }));
     return { id, crashed, role: isLeader ? 'leader' : 'follower', leader: -1, hasQuorum: true };
   } catch {
     return undefined;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Client } from '../../client/api/connect.js';
 import type { Connection } from '../../client/cluster/connection.js';
 import { isServerErrorStatus } from '../../client/cluster/failures.js';
-import { MetadataClient } from '../../client/index.js';
 import { HttpError } from '../../wire/http/client.js';
 import { membersOf, questionTo } from '../../wire/http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../../wire/http/message.js';
@@ -143,13 +143,16 @@ async function followFeed(
   onChanged: () => void,
   signal: AbortSignal,
 ): Promise<void> {
-  const client = new MetadataClient(connection);
+  const client = new Client(connection);
   const limits = { deadlineMs: Number.POSITIVE_INFINITY, signal };
   // The sync may have read changes after it had made its last plan.
   onChanged();
   try {
     for (;;) {
-      const page = await client.getChanges({ of: 'files', prefix, cursor, waitMs: FEED_WAIT_MS }, limits);
+      const page = await client.records.getChanges(
+        { of: 'files', prefix, cursor, waitMs: FEED_WAIT_MS },
+        limits,
+      );
       ({ cursor } = page);
       if (page.records.length === 0) continue;
       onChanged();

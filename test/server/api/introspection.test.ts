@@ -25,6 +25,9 @@ describe('api: introspection', () => {
     const updatefile = ['boolean', 'string', 'int', 'array'];
     /** A method has one more signature for each parameter that may be left out. */
     const signatures: Readonly<Record<string, readonly string[][]>> = {
+      ...Object.fromEntries(
+        service.operations.map(({ name }) => [`surfstore.${name}`, [['struct', 'struct']]]),
+      ),
       'surfstore.ping': [['boolean']],
       'surfstore.getfileinfomap': [['struct']],
       'surfstore.forgetDeleted': [
@@ -32,30 +35,10 @@ describe('api: introspection', () => {
         ['int', 'int', 'boolean', 'boolean'],
       ],
       'surfstore.getforgotten': [['struct']],
-      'surfstore.getrecords': [['struct', 'struct']],
-      'surfstore.getchanges': [['struct', 'struct']],
-      'surfstore.transact': [['struct', 'struct']],
-      'surfstore.deleteprefix': [['struct', 'struct']],
-      'surfstore.getactivity': [['struct', 'struct']],
-      'surfstore.getallchanges': [['struct', 'struct']],
-      'surfstore.previewforget': [['struct', 'struct']],
-      'surfstore.getversions': [['struct', 'struct']],
-      'surfstore.gethistory': [['struct', 'struct']],
-      'surfstore.keephistory': [['struct', 'struct']],
-      'surfstore.compacthistory': [['struct', 'struct']],
-      'surfstore.holdhistory': [['struct', 'struct']],
-      'surfstore.grantlease': [['struct', 'struct']],
-      'surfstore.renewlease': [['struct', 'struct']],
-      'surfstore.renewleases': [['struct', 'struct']],
-      'surfstore.revokelease': [['struct', 'struct']],
-      'surfstore.getleases': [['struct', 'struct']],
       'surfstore.openSession': [['string']],
       'surfstore.tester_getversion': [['int', 'string']],
       'surfstore.logTail': [['string']],
       'surfstore.tokenReport': [['string']],
-      'surfstore.gettokens': [['struct', 'struct']],
-      'surfstore.addtokens': [['struct', 'struct']],
-      'surfstore.removetokens': [['struct', 'struct']],
       'surfstore.hasTokens': [['boolean', 'string']],
       'surfstore.reached': [['string', 'boolean']],
       'surfstore.sample': [

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { requestIdFrom, requestIdFromHeader } from '../../../src/protocol/argumentChecks.js';
 import { InputError } from '../../../src/protocol/inputError.js';
-import { requestIdFrom, requestIdFromHeader } from '../../../src/server/service/argumentChecks.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 
 describe('api: request ids', () => {

@@ -200,7 +200,7 @@ describe('api: records, changes and transactions', () => {
     ['transact', { steps: [{ key: 'k', value: ['red'] }] }, 'a string of JSON text'],
     ['transact', { steps: [{ key: '..', value: '1' }] }, 'relative path segment'],
     ['transact', { steps: [{ key: 'k' }], if: 1 }, 'transact has no member "if"'],
-    ['getrecords', { files: 'a' }, 'lists of names'],
+    ['getrecords', { files: 'a' }, 'files must be a list of at most 1000 names'],
     ['getrecords', { keys: Array.from({ length: 1_001 }, () => 'k') }, 'at most 1000'],
     ['getchanges', {}, 'of must be "files" or "keys"'],
     ['getchanges', { of: 'keys', prefx: 'a' }, 'no member "prefx"'],

@@ -1,5 +1,6 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../driver/deadline.js';
+import { checkRange, checkTimeout } from '../../../protocol/argumentChecks.js';
 import { RETIRE_PATH } from '../../../protocol/backupReport.js';
 import { TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';
@@ -7,7 +8,6 @@ import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { sliceQueue } from '../../../util/slices/sliceQueue.js';
 import type { BackupService, BackupPieces } from '../../service/backupService.js';
-import { checkRange, checkTimeout } from '../../service/argumentChecks.js';
 import { BACKUP_LEVEL } from '../../stateMachine/features.js';
 import type { Route } from '../apis.js';
 import { answerError, queryOf, readJson, sendLongJson } from './jsonCall.js';

@@ -1,6 +1,13 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { Principal } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../driver/deadline.js';
+import {
+  checkRange,
+  requireMembers,
+  optional,
+  checkMoment,
+  checkLeaseId,
+} from '../../../protocol/argumentChecks.js';
 import { checkFileName } from '../../../protocol/fileInput.js';
 import type { Moment } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
@@ -17,9 +24,7 @@ import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey } from '../../../protocol/keyInput.js';
-import { checkRange } from '../../service/argumentChecks.js';
 import { type RequestContext, untimed } from '../../service/context.js';
-import { requireMembers, optional, checkMoment, checkLeaseId } from '../../service/revisionInput.js';
 import { receiveValue } from '../../service/receivedValue.js';
 import type { Services } from '../../service/services.js';
 import { bytePartsOf } from '../../stateMachine/longValues.js';

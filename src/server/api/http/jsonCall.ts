@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
+import { requestIdFromHeader, checkTimeout } from '../../../protocol/argumentChecks.js';
 import { InputError, TooLargeError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { mediaTypeOf } from '../../../wire/http/message.js';
@@ -13,7 +14,6 @@ import { isShort } from '../../../util/slices/values.js';
 import { jsonPieces } from '../../../util/slices/writeJson.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
-import { requestIdFromHeader, checkTimeout } from '../../service/argumentChecks.js';
 import { exposeRounding, notJson } from '../../../protocol/valueInput.js';
 import { PermissionError } from '../../service/permissions.js';
 import { refuse } from '../access.js';

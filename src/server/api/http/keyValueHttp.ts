@@ -1,5 +1,6 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import { Deadline } from '../../../driver/deadline.js';
+import { checkKeyQuery } from '../../../protocol/argumentChecks.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import type { Sliced } from '../../../util/slices/sliced.js';
@@ -20,7 +21,6 @@ import {
   decoded,
 } from './jsonCall.js';
 import { checkKey } from '../../../protocol/keyInput.js';
-import { checkKeyQuery } from '../../service/argumentChecks.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import type { RecordService } from '../../service/recordService.js';
 import { isListOfStrings, SharedJson } from './sharedJson.js';

@@ -45,7 +45,7 @@ export class RevisionHttp implements Route {
       throw new InputError('this call takes no query; put its parameters, such as timeout_ms, into the body');
     const body = call.ticket.run(jsonObjectOf(text, operation.example));
     const given = body instanceof Promise ? await body : body;
-    const header = operation.members.includes('request') ? requestIdOf(call) : undefined;
+    const header = operation.effect === 'write' ? requestIdOf(call) : undefined;
     const result = await runOperation(operation, given, principal, call, header);
     sendLongJson(call, result);
   }

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { UNRESTRICTED } from '../../../config/tokensFile.js';
+import { checkKeyQuery, checkTimeout, requestIdFrom, optional } from '../../../protocol/argumentChecks.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import type { ClientCall } from '../../../wire/http/clientCall.js';
@@ -16,10 +17,8 @@ import { refuseForeignOptions } from '../foreignOptions.js';
 import { whenElsewhereOf } from '../forwarding.js';
 import { jsonLine, readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
 import { checkKey, checkValue } from '../../../protocol/keyInput.js';
-import { checkKeyQuery, checkTimeout, requestIdFrom } from '../../service/argumentChecks.js';
 import { exposeRounding, notJson } from '../../../protocol/valueInput.js';
 import { deadlineOf } from '../../service/context.js';
-import { optional } from '../../service/revisionInput.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';
 import type { Route } from '../apis.js';

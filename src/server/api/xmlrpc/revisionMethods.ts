@@ -1,4 +1,5 @@
 // The calls on records, history and leases over XML-RPC: converts arguments to their JSON form, and results back.
+import type { JsonObject } from '../../../protocol/argumentChecks.js';
 import { nameOfBytes } from '../../../protocol/binaryNames.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { STEPS_MAX, type NamedRecord } from '../../../protocol/records.js';
@@ -11,10 +12,10 @@ import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
 import { recordsToXml, nameToXml } from './recordXml.js';
-import type { JsonObject } from '../../service/revisionInput.js';
 import { nameText, struct } from './validate.js';
 
-const COMMON = 'On any server; waits for a majority for timeout_ms (10000) at most.';
+const COMMON =
+  'A revision is a decimal string, and the value of a key is JSON text. On any server; waits for a majority for timeout_ms (10000) at most.';
 const RECORD_LISTS = ['files', 'keys', 'records', 'versions'];
 
 export function revisionMethods(operations: readonly JsonOperation[]): Method[] {
@@ -22,9 +23,9 @@ export function revisionMethods(operations: readonly JsonOperation[]): Method[] 
     method(
       `surfstore.${operation.name}`,
       operation.needs,
-      [struct(operation.parameter)],
+      [struct('argument')],
       'struct',
-      `${operation.help} ${COMMON}`,
+      `${operation.help} Takes {${operation.known.join(', ')}}. ${COMMON}`,
       async ([given], { principal, caller }) =>
         xmlOf(await runOperation(operation, await caller.ticket.run(membersOf(given)), principal, caller)),
       { waitsAs: operation.waitsAs, ...(operation.needs === 'peer' && { isAudited: true }) },

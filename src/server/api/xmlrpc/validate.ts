@@ -1,5 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { clusterSizeMax } from '../../../config/clusterFile.js';
+import { requestIdFrom } from '../../../protocol/argumentChecks.js';
 import type { HashList, RequestId } from '../../../protocol/command.js';
 import { keyFrom } from '../../../protocol/hashLists.js';
 import { InputError } from '../../../protocol/inputError.js';
@@ -7,7 +8,6 @@ import { XmlRpcDouble, type ParsedValue } from '../../../wire/xmlrpc/index.js';
 import type { Members } from '../../peers/members.js';
 import { invalidParams, typeOf, type Parameter, type TypeName } from './method.js';
 import { hashListFromXml } from './fileXml.js';
-import { requestIdFrom } from '../../service/argumentChecks.js';
 import { checkFileName } from '../../../protocol/fileInput.js';
 
 export function flag(name: string): Parameter<boolean> {

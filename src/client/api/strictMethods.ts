@@ -1,4 +1,4 @@
-import { requireOptions } from '../api/strictOptions.js';
+import { requireOptions } from './strictOptions.js';
 import { requireArgumentCount } from '../cluster/optionNames.js';
 
 /** The number of a method's parameters and, if the last one holds options, those beside `deadlineMs` and `signal`. */

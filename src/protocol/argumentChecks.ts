@@ -1,28 +1,29 @@
 // The checks of the arguments that all transports share.
 import { isUtf8 } from 'node:buffer';
-import { type RequestId, SINGLE, TIMEOUT_MS_MAX } from '../../protocol/command.js';
-import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import { KEY_BYTES_MAX } from '../../protocol/keyInput.js';
-import { InputError } from '../../protocol/inputError.js';
+import { type RequestId, SINGLE, TIMEOUT_MS_MAX } from './command.js';
+import { isLeaseId, type Moment } from './history.js';
+import { KEY_BYTES_MAX } from './keyInput.js';
+import { InputError } from './inputError.js';
+
+export type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Longest name of a client or of a single request, in UTF-16 units. */
 const CLIENT_ID_CHARS_MAX = 256;
 
 /** The default and the maximum for the number of keys in a page. */
-const PAGE_KEYS = 1_000;
-const PAGE_KEYS_MAX = 10_000;
+export const PAGE_KEYS = 1_000;
+export const PAGE_KEYS_MAX = 10_000;
 
 /**
  * Validates the parameters of a listing; null counts as omitted. Unknown parameters are rejected, because a client that
  * misspells `prefix` would get all keys, and might delete them.
  * @throws InputError
  */
-export function checkKeyQuery({
-  prefix,
-  after,
-  limit,
-  ...others
-}: Readonly<Record<string, unknown>>): KeyQuery {
+export function checkKeyQuery({ prefix, after, limit, ...others }: JsonObject): {
+  prefix: string;
+  after: string;
+  limit: number;
+} {
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
     throw new InputError(
@@ -52,6 +53,55 @@ export function checkBound(name: string, text: unknown): string {
   if (typeof text === 'string' && Buffer.byteLength(text) <= KEY_BYTES_MAX && text.isWellFormed())
     return text;
   throw new InputError(`${name} must be a string of whole characters, of at most ${KEY_BYTES_MAX} bytes`);
+}
+
+/**
+ * Rejects unknown members, because a misspelled condition or prefix must not be ignored.
+ * @throws InputError
+ */
+export function requireMembers(what: string, given: JsonObject, known: readonly string[]): void {
+  const unknown = Object.keys(given).find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new InputError(
+      `${what} has no member ${JSON.stringify(unknown.slice(0, 40))}; its members are ${known.join(', ')}`,
+    );
+}
+
+/** Null counts as omitted. */
+export function optional<T>(given: unknown, check: (given: unknown) => T): T | undefined {
+  return given === undefined || given === null ? undefined : check(given);
+}
+
+/** @throws InputError */
+export function checkWord<Word extends string>(name: string, given: unknown, words: readonly Word[]): Word {
+  if (words.includes(given as Word)) return given as Word;
+  const choice = words.length === 2 ? `"${words.join('" or "')}"` : `one of ${words.join(', ')}`;
+  throw new InputError(`${name} must be ${choice}`);
+}
+
+/** A revision may be a decimal string, because XML-RPC has no long integers. @throws InputError */
+export function checkRevision(given: unknown, problem: string): number {
+  const revision = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
+  if (!Number.isSafeInteger(revision) || Number(revision) < 0) throw new InputError(problem);
+  return Number(revision);
+}
+
+/** A time needs its zone, because the server does not know that of the client. @throws InputError */
+export function checkMoment(at: unknown): Moment {
+  const [time = '', day = ''] =
+    typeof at === 'string'
+      ? (/^(\d{4}-\d\d-\d\d)T\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/.exec(at) ?? [])
+      : [];
+  // `Date` reads February 30 as a day in March.
+  if (!Number.isNaN(Date.parse(time)) && new Date(day).toISOString().startsWith(day)) return time;
+  return checkRevision(at, 'at must be a revision, or a time with its zone such as "2026-12-01T15:00:00Z"');
+}
+
+/** @throws InputError */
+export function checkLeaseId(id: unknown): string {
+  if (!isLeaseId(id))
+    throw new InputError('the id of a lease must be the string of digits that its grant has returned');
+  return id;
 }
 
 /** @throws InputError */

@@ -6,6 +6,7 @@ import { parseServerAddress } from '../cluster/addresses.js';
 import type { Connection } from '../cluster/connection.js';
 import { ClientError, kindOf } from '../cluster/errors.js';
 import type { MemberChangeOptions, OperationOptions } from '../cluster/operation.js';
+import { rpcCall } from '../cluster/pool.js';
 import { asMembers, described } from '../cluster/values.js';
 
 type Caller = Connection['rpc'];
@@ -13,7 +14,7 @@ type Caller = Connection['rpc'];
 /** The method of a change, and its parameters after the index. */
 type MemberChange = readonly [method: string, id: number, argument: string | boolean];
 
-const MEMBERS = { methodName: 'surfstore.members', params: [] };
+const MEMBERS = rpcCall('members');
 
 /** A cluster changes its configuration by itself at most twice for each new data directory. */
 const STALE_ATTEMPTS_MAX = 10;
@@ -48,7 +49,7 @@ export async function changeMembers(
   const limits = (): OperationOptions =>
     endsAt === undefined ? options : { ...options, deadlineMs: endsAt - performance.now() };
   const send = async (seen: number): Promise<void> => {
-    await caller.writeNamed({ methodName: `surfstore.${method}`, params: [seen, id, argument] }, limits());
+    await caller.writeNamed(rpcCall(method, seen, id, argument), limits());
   };
   if (index !== undefined) return send(index);
   let before = await readMembers(caller, undefined, limits());
