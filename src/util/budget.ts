@@ -80,6 +80,9 @@ interface Waiter {
   leaveQueue?: () => void;
 }
 
+/** What the metrics and the health checks read of a budget. */
+export type BudgetUsage = Pick<Budget, 'used' | 'capacity' | 'waiting' | 'longestWaitMs' | 'counts'>;
+
 /** Whether a request is granted, and as what its holder counts afterwards. */
 export type Verdict = 'small' | 'large' | 'waits';
 
@@ -184,18 +187,6 @@ export class Budget {
       hold: (amount) => this.hold(holding, amount),
       release: () => this.release(holding),
     };
-  }
-
-  /** Holds this amount while the work runs. The wait for it has no limit. */
-  async run<Result>(amount: number, work: () => Promise<Result>): Promise<Result> {
-    const share = this.open();
-    const admitted = share.add(amount);
-    if (admitted !== true) await admitted;
-    try {
-      return await work();
-    } finally {
-      share.release();
-    }
   }
 
   /** A holder has done a slice of its work. Many holders that take turns all finish late, but their queue is not stuck. */

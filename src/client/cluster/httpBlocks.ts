@@ -1,6 +1,6 @@
 import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../../protocol/blockBatches.js';
 import { Batches } from '../../util/batches.js';
-import { Budget } from '../../util/budget.js';
+import { Semaphore } from '../../util/semaphore.js';
 import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
 import { performance } from '../../util/realTime.js';
 import type { Connection } from './connection.js';
@@ -51,9 +51,9 @@ interface SmallUpload extends NamedBlock {
  */
 export class HttpBlocks {
   trouble: string | undefined;
-  private readonly connections = new Budget(CONNECTIONS);
+  private readonly connections = new Semaphore(CONNECTIONS);
   /** Limits the blocks that are sent individually; halved when a server or a proxy times an upload out. */
-  private readonly uploads = new Budget(() => this.uploadsMax);
+  private readonly uploads = new Semaphore(() => this.uploadsMax);
   private uploadsMax = CONNECTIONS;
   private readonly rotation: Rotation;
   private readonly link = new SharedLink();
@@ -133,7 +133,7 @@ export class HttpBlocks {
     };
     await this.until(
       (server, turn) =>
-        this.uploads.run(1, () => this.settle(transferOf(server, hash, block), turn, signal, isStored)),
+        this.uploads.run(() => this.settle(transferOf(server, hash, block), turn, signal, isStored)),
       signal,
       deadline,
     );
@@ -231,7 +231,7 @@ export class HttpBlocks {
       performance.now() - (this.heardAt.get(address) ?? -Infinity) < silenceMs / 3 ||
       pool.isAnswered(questionTo(request, '/blocks/stored?local=1', PING), { silenceMs, signal });
     const idleTimeout = { silenceMs, signal, busy: { forMs: transferMsOf(bytes), ping } };
-    return this.connections.run(1, async () => {
+    return this.connections.run(async () => {
       const sentBytes = request.body[0]?.length ?? 0;
       const transfer = deadline && new Transfer(deadline);
       pool.beginTransfer(transfer, request, sentBytes);

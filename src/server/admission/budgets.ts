@@ -2,7 +2,8 @@ import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { BodyBudget } from '../../util/bodyBudget.js';
-import { Budget } from '../../util/budget.js';
+import { Budget, type BudgetUsage } from '../../util/budget.js';
+import { Semaphore } from '../../util/semaphore.js';
 import type { Budgets } from '../../wire/budgets.js';
 import type { BlockBudgets } from '../blocks/clusterBlocks.js';
 import { KEYS_IN_FLIGHT_MAX } from '../stateMachine/etcdTxnCommand.js';
@@ -67,10 +68,10 @@ export function createBudgets(
     watchers: new Budget(Infinity),
     eventBatches: planned('eventBatches'),
     caches: planned('caches'),
-    blockReads: new Budget(() =>
+    blockReads: new Semaphore(() =>
       Math.max(BLOCK_READS_MIN, Math.floor(plan().outside.blockReads / BLOCK_BYTES_MAX)),
     ),
-    blockWrites: new Budget(BLOCK_WRITES_MAX),
+    blockWrites: new Semaphore(BLOCK_WRITES_MAX),
     entries: createEntriesBudget(() => 0),
     touchedKeys: new Budget(KEYS_IN_FLIGHT_MAX),
     scans: planned('scans'),
@@ -82,9 +83,9 @@ export function createBudgets(
 }
 
 /** The budgets by their names, which are also their labels in the metrics and must therefore stay. */
-export function budgetsByName(budgets: ServerBudgets): ReadonlyMap<string, Budget> {
+export function budgetsByName(budgets: ServerBudgets): ReadonlyMap<string, BudgetUsage> {
   return new Map(
-    Object.entries(budgets).filter((entry): entry is [string, Budget] => entry[1] instanceof Budget),
+    Object.entries(budgets).filter((entry): entry is [string, BudgetUsage] => typeof entry[1] !== 'function'),
   );
 }
 

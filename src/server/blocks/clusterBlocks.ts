@@ -3,7 +3,7 @@ import { messageOf } from '../../util/errors.js';
 import { BlockStoreFullError } from './blockStore.js';
 import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
-import { Budget } from '../../util/budget.js';
+import { Semaphore } from '../../util/semaphore.js';
 import { copiesIn, homesOf, placementOf, type Placement } from '../../protocol/placement.js';
 import { storeCopies } from './storeCopies.js';
 
@@ -89,8 +89,8 @@ export const noBlockEvents: BlockEvents = {
 
 /** The numbers of blocks that are being read and stored for clients. */
 export interface BlockBudgets {
-  readonly blockReads: Budget;
-  readonly blockWrites: Budget;
+  readonly blockReads: Semaphore;
+  readonly blockWrites: Semaphore;
 }
 
 /** The result of storing a client's block in the cluster. */
@@ -120,8 +120,8 @@ export class ClusterBlocks {
     private readonly events: BlockEvents = noBlockEvents,
     private readonly clusterContact: Contact = fixedMembers,
     private readonly budgets: BlockBudgets = {
-      blockReads: new Budget(Infinity),
-      blockWrites: new Budget(Infinity),
+      blockReads: new Semaphore(Infinity),
+      blockWrites: new Semaphore(Infinity),
     },
   ) {
     this.follow({ holders: [self, ...peers.map(({ id }) => id)], newcomers: [] }, peers);
@@ -346,13 +346,13 @@ export class ClusterBlocks {
   }
 }
 
-async function inTurn<Result>(budget: Budget, work: () => Promise<Result>): Promise<Result> {
+async function inTurn<Result>(budget: Semaphore, work: () => Promise<Result>): Promise<Result> {
   if (budget.waiting >= WAITING_MAX)
     throw new ServiceError(
       'overloaded',
       `${budget.waiting} calls wait for their turn to store or read a block; try again later`,
     );
-  return budget.run(1, work);
+  return budget.run(work);
 }
 
 /** A full store is the reason only if no other server might have taken the block. */

@@ -1,11 +1,11 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { Budget } from '../../util/budget.js';
+import type { BudgetUsage } from '../../util/budget.js';
 
 /**
  * The metrics of the budgets, labelled by their names.
  * @returns a function that updates them all
  */
-export function budgetMetrics(registry: Registry, budgets: ReadonlyMap<string, Budget>): () => void {
+export function budgetMetrics(registry: Registry, budgets: ReadonlyMap<string, BudgetUsage>): () => void {
   const common = { labelNames: ['budget'], registers: [registry] };
   const gauge = (name: string, help: string): Gauge =>
     new Gauge({ name: `surfstore_budget_${name}`, help, ...common });

@@ -7,7 +7,7 @@ import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { pushAll } from '../../util/arrays.js';
 import type { Eviction } from '../../wire/grpc/server.js';
-import type { Budget } from '../../util/budget.js';
+import type { BudgetUsage } from '../../util/budget.js';
 import { budgetMetrics } from './budgetMetrics.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
@@ -71,7 +71,7 @@ export class ServerMetrics {
   }
 
   /** Adds the metrics of the budgets. To be called once. */
-  watchBudgets(budgets: ReadonlyMap<string, Budget>): void {
+  watchBudgets(budgets: ReadonlyMap<string, BudgetUsage>): void {
     this.updates.push(budgetMetrics(this.registry, budgets));
   }
 

@@ -1,6 +1,6 @@
 import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../../protocol/blockBatches.js';
 import { Batches } from '../../util/batches.js';
-import { Budget } from '../../util/budget.js';
+import { Semaphore } from '../../util/semaphore.js';
 import { BlockStoreFullError } from '../blocks/blockStore.js';
 import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
 import { PeerUnavailableError, type BlockPeer, HASHES_MAX } from '../blocks/clusterBlocks.js';
@@ -31,8 +31,8 @@ export class HttpBlockPeer implements BlockPeer {
   private silentUntil = 0;
   private nextProbeAt = 0;
   /** Writes and reads are queued separately, so that no read waits behind large uploads on a slow link. */
-  private readonly writes = new Budget(REQUESTS_MAX);
-  private readonly reads = new Budget(REQUESTS_MAX);
+  private readonly writes = new Semaphore(REQUESTS_MAX);
+  private readonly reads = new Semaphore(REQUESTS_MAX);
   /** Batches small blocks. The result says whether a block was new, or is undefined if it must be sent individually. */
   private readonly small = new Batches<NamedBlock, boolean | undefined>(blockBatches, (blocks) =>
     this.putAll(blocks),
@@ -119,7 +119,7 @@ export class HttpBlockPeer implements BlockPeer {
       headMs: method === 'PUT' ? undefined : HEAD_MS,
     };
     const busy = { forMs: transferMsOf(body?.length ?? 0), ping: this.ping };
-    return (method === 'PUT' ? this.writes : this.reads).run(1, async () => {
+    return (method === 'PUT' ? this.writes : this.reads).run(async () => {
       if (performance.now() < this.skippedUntil) {
         this.probe();
         throw new PeerUnavailableError(`server ${id} did not answer a moment ago`);

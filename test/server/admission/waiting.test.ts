@@ -43,6 +43,8 @@ describe('calls that wait for memory', () => {
   function fillEveryBudget(): void {
     for (const budget of Object.values(budgets))
       if (budget instanceof Budget && budget !== budgets.queued) occupy(budget, -1);
+    for (const semaphore of [budgets.blockReads, budgets.blockWrites])
+      while (semaphore.used < semaphore.capacity) void semaphore.run(() => new Promise(() => undefined));
   }
 
   afterEach(closeListeners);
