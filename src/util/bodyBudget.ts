@@ -6,6 +6,7 @@ import {
   RESERVE_SHARE,
   sizeOf,
   SMALL_SHARE,
+  staysSmall,
   type Verdict,
 } from './budget.js';
 
@@ -37,7 +38,7 @@ export class BodyBudget extends Budget {
   protected override decide(holding: Holding, item: number | Piece, remainder: number): Verdict {
     const { capacity } = this;
     const size = sizeOf(item);
-    const isSmall = !isLarge(holding) && holding.amount + size + remainder <= SMALL_SHARE * capacity;
+    const isSmall = staysSmall(holding, size + remainder, capacity);
     if (isSmall && this.smallTotal + this.waitingSmallTotal + size <= RESERVE_SHARE * capacity)
       return 'small';
     const freeBytes = capacity - this.used - size;

@@ -1,5 +1,6 @@
 // A limit that many calls share, and the queue in front of it. The design is in src/server/admission/DESIGN.md.
 import { LinkedList } from './linkedList.js';
+import { StallWatch } from './stallWatch.js';
 
 /** Small holders may take this part of the capacity even while others wait, or while the budget is full. */
 export const RESERVE_SHARE = 1 / 8;
@@ -7,11 +8,6 @@ export const RESERVE_SHARE = 1 / 8;
 export const SMALL_SHARE = RESERVE_SHARE / 4;
 /** The waiters, and the holders that depend on a client, are polled at this interval. */
 export const POLL_MS = 100;
-/**
- * A client has stalled if it moves fewer bytes within that many polls. Unlike a clock, polls stop with the process. The
- * kernel reports a reader's progress in steps of up to megabytes, so a short wait of others evicts nobody.
- */
-const STALL = { bytes: 16 * 1024, polls: 80, pollsWithWaiters: 10 };
 
 /** Bytes that several holders may share. They count once, because they are in memory once. */
 export interface Piece {
@@ -65,10 +61,8 @@ export interface Holding {
   remainder: number;
   isSmall: boolean;
   waiters: Waiter[];
-  lastProgress: number | undefined;
-  stalledPolls: number;
-  /** Those of the stalled polls at which others were waiting. */
-  blockingPolls: number;
+  /** From the first poll on. */
+  stallWatch: StallWatch | undefined;
 }
 
 interface Waiter {
@@ -168,9 +162,7 @@ export class Budget {
       remainder: 0,
       isSmall: true,
       waiters: [],
-      lastProgress: undefined,
-      stalledPolls: 0,
-      blockingPolls: 0,
+      stallWatch: undefined,
     };
     return {
       amount: () => holding.amount,
@@ -205,20 +197,27 @@ export class Budget {
   /** @param isFirst whether no other waiter comes before this request */
   protected decide(holding: Holding, item: number | Piece, _remainder: number, isFirst: boolean): Verdict {
     const size = sizeOf(item);
-    const added = typeof item === 'number' || !this.pieces.has(item) ? size : 0;
     const capacity = this.capacityFor(size);
-    const isSmall = !isLarge(holding) && holding.amount + size <= SMALL_SHARE * capacity;
-    const isRunning = isLarge(holding) && holding.waiters.length === 0;
-    const reserve = RESERVE_SHARE * capacity;
+    const granted = staysSmall(holding, size, capacity) ? 'small' : 'large';
+    const isCountedAlready = typeof item !== 'number' && this.pieces.has(item);
+    if (size === 0 || isCountedAlready) return granted;
+    if (granted === 'small' && this.fitsReserve(holding, size, capacity)) return 'small';
+    if (!isFirst && !isRunning(holding)) return 'waits';
+    if (this.total + size <= capacity) return granted;
+    // A holder that runs alone counts as large. Otherwise small holders would take turns at growing without a limit.
+    return this.mayRunAlone && this.isAlone(holding, capacity) ? 'large' : 'waits';
+  }
+
+  private fitsReserve(holding: Holding, size: number, capacity: number): boolean {
     // A holder that grows may end up waiting with what it has taken, so such holders can block only each other.
     const reserved = this.smallTotal + (holding.amount > 0 ? this.waitingSmallTotal : 0);
-    const isAlone = this.mayRunAlone && this.running === Number(isRunning) && this.smallTotal <= reserve;
-    const hasTurn = isFirst || isRunning;
-    const fits =
-      added === 0 || (isSmall && reserved + size <= reserve) || (hasTurn && this.total + added <= capacity);
-    if (fits) return isSmall ? 'small' : 'large';
-    // A holder that runs alone counts as large. Otherwise small holders would take turns at growing without a limit.
-    return hasTurn && isAlone ? 'large' : 'waits';
+    return reserved + size <= RESERVE_SHARE * capacity;
+  }
+
+  /** Whether no other large holder is running, and the small ones are within their reserve. */
+  private isAlone(holding: Holding, capacity: number): boolean {
+    const others = this.running - (isRunning(holding) ? 1 : 0);
+    return others === 0 && this.smallTotal <= RESERVE_SHARE * capacity;
   }
 
   protected admitWaiters(): void {
@@ -317,7 +316,7 @@ export class Budget {
     for (const waiter of holding.waiters) this.endWait(waiter, false);
     for (const piece of holding.pieces.splice(0)) this.countPiece(piece, -1);
     this.total -= holding.plainAmount;
-    holding.lastProgress = undefined;
+    holding.stallWatch = undefined;
     this.update(holding, () => (holding.amount = holding.plainAmount = holding.remainder = 0));
     this.reconsider();
   }
@@ -381,18 +380,10 @@ export class Budget {
   /** Call once for each poll. */
   private hasStalled(holding: Holding): boolean {
     const progress = holding.waiters.length > 0 ? undefined : holding.holder.progress?.();
-    const { lastProgress } = holding;
-    const moved =
-      progress === undefined || lastProgress === undefined ? undefined : Math.abs(progress - lastProgress);
-    if (moved === undefined || moved >= STALL.bytes) {
-      if (moved !== undefined) this.movedAtMs = performance.now();
-      holding.lastProgress = progress;
-      holding.stalledPolls = holding.blockingPolls = 0;
-      return false;
-    }
-    holding.stalledPolls += 1;
-    if (this.waiterCount > 0) holding.blockingPolls += 1;
-    return holding.stalledPolls >= STALL.polls && holding.blockingPolls >= STALL.pollsWithWaiters;
+    const watch = (holding.stallWatch ??= new StallWatch());
+    const pace = watch.poll(progress, this.waiterCount > 0);
+    if (pace === 'moving') this.movedAtMs = performance.now();
+    return pace === 'stalled';
   }
 
   private startPolling(): void {
@@ -426,4 +417,14 @@ export function sizeOf(item: number | Piece): number {
 
 export function isLarge({ amount, isSmall }: Holding): boolean {
   return amount > 0 && !isSmall;
+}
+
+/** Whether the holder is small, and would still be with this much more. */
+export function staysSmall(holding: Holding, added: number, capacity: number): boolean {
+  return !isLarge(holding) && holding.amount + added <= SMALL_SHARE * capacity;
+}
+
+/** Whether the holder is large, and is not waiting. */
+function isRunning(holding: Holding): boolean {
+  return isLarge(holding) && holding.waiters.length === 0;
 }
