@@ -5,7 +5,7 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 import { createBudgets, createEntriesBudget, type ServerBudgets } from './budgets.js';
 import type { MemoryLimit } from './memoryLimit.js';
 import { PinnedValues } from './pinnedValues.js';
-import { type Plan, planBudgets } from './plan.js';
+import { HEAP, type Plan, planBudgets } from './plan.js';
 
 const CHECK_MS = 1_000;
 /** The replies are audited whenever this share of the heap may have been replaced. */
@@ -25,12 +25,21 @@ export class Admission {
     state: Pick<ServiceState, 'changedBytes' | 'isDropped'>,
   ) {
     const work: Budget = new Budget(
-      (bytes) => Math.min(this.plan.work + bytes, memory.computeRoom(work.used)),
+      (bytes) => Math.min(this.plan.work + bytes, memory.computeRequestRoom(work.used)),
       false,
     );
-    const watchers: Budget = new Budget(() => memory.computeWatcherRoom(watchers.used), false);
-    const answers: Budget = new Budget(() => memory.computeAnswerRoom(answers.used));
-    const pinned: PinnedValues = new PinnedValues(() => memory.computePinnedRoom(pinned.used + work.used), {
+    // The account includes the watchers, so their room includes what they take already.
+    const watchers: Budget = new Budget(
+      () => memory.computeRoom(HEAP.watchers, -watchers.used, memory.account.pinnedBytes),
+      false,
+    );
+    const answers: Budget = new Budget(() =>
+      memory.computeRoom(HEAP.answers, this.transientBytes - answers.used),
+    );
+    // Requests do not count against the replaced values, because they end soon by themselves.
+    const pinnedRoom = (): number =>
+      memory.computeRoom(HEAP.pinned, this.transientBytes - pinned.used - work.used);
+    const pinned: PinnedValues = new PinnedValues(pinnedRoom, {
       changedBytes: () => state.changedBytes,
       toleranceBytes: AUDITED_SHARE * memory.heapBytesMax,
       isDropped: () => state.isDropped,

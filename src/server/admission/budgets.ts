@@ -1,4 +1,3 @@
-import { BODY_BYTES_LIMIT } from '../../config/flags.js';
 import { BLOCK_BYTES_MAX } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { BodyBudget } from '../../util/bodyBudget.js';
@@ -6,19 +5,8 @@ import { Budget, type BudgetUsage } from '../../util/budget.js';
 import { Semaphore } from '../../util/semaphore.js';
 import type { Budgets } from '../../wire/budgets.js';
 import type { BlockBudgets } from '../blocks/clusterBlocks.js';
-import { KEYS_IN_FLIGHT_MAX } from '../stateMachine/etcdTxnCommand.js';
 import { PinnedValues } from './pinnedValues.js';
-import { type Plan, planBudgets } from './plan.js';
-
-/** Waiting requests leave the rest of the buffers to those that are arriving. */
-const QUEUED_SHARE = 3 / 4;
-/** Requests of this size together take about ten milliseconds. */
-const TURN_BYTES = 256 * 1024;
-/** A renewal waits behind this much in the leader's log. Two appends keep the followers busy. */
-const ENTRIES_BYTES = 2 * 1024 * 1024;
-const JOBS_MAX = 8;
-const BLOCK_READS_MIN = 2;
-const BLOCK_WRITES_MAX = 16;
+import { BLOCK_READS_MIN, FIXED, type Plan, planBudgets, QUEUED_SHARE } from './plan.js';
 
 /** The plan of a heap that is so large that every budget has its greatest size. */
 const LARGEST_PLAN = planBudgets(2 ** 40);
@@ -51,16 +39,14 @@ export function createBudgets(
   const queued = new Budget(() => QUEUED_SHARE * plan().outside.buffers);
   return {
     arriving: new Budget(() => plan().outside.buffers - queued.used),
-    // Peers send no more than their own budgets admit, so this limit is only for callers that pose as peers.
-    arrivingFromPeers: new Budget(BODY_BYTES_LIMIT),
+    arrivingFromPeers: new Budget(FIXED.arrivingFromPeers),
     queued,
     bodies: new BodyBudget(() => plan().outside.bodies),
     work: new Budget(Infinity),
     renewals: new Budget(() => plan().renewals),
-    turn: new Budget(TURN_BYTES),
-    jobs: new Budget(JOBS_MAX),
-    // Inflating shares its threads with the write-ahead log.
-    inflations: new Budget(1),
+    turn: new Budget(FIXED.turn),
+    jobs: new Budget(FIXED.jobs),
+    inflations: new Budget(FIXED.inflations),
     answers: new Budget(Infinity),
     pinned: new PinnedValues(Infinity),
     replies: planned('replies'),
@@ -71,9 +57,9 @@ export function createBudgets(
     blockReads: new Semaphore(() =>
       Math.max(BLOCK_READS_MIN, Math.floor(plan().outside.blockReads / BLOCK_BYTES_MAX)),
     ),
-    blockWrites: new Semaphore(BLOCK_WRITES_MAX),
+    blockWrites: new Semaphore(FIXED.blockWrites),
     entries: createEntriesBudget(() => 0),
-    touchedKeys: new Budget(KEYS_IN_FLIGHT_MAX),
+    touchedKeys: new Budget(FIXED.touchedKeys),
     scans: planned('scans'),
     heapBytesMax: () => Infinity,
     waitPolicyOf: () => ({}),
@@ -96,7 +82,7 @@ export function budgetsByName(budgets: ServerBudgets): ReadonlyMap<string, Budge
 export function createEntriesBudget(uncommittedBytes: () => number): Budget {
   const entries: Budget = new Budget((bytes) => {
     const abandonedBytes = uncommittedBytes() - entries.used;
-    return abandonedBytes > ENTRIES_BYTES / 2 ? 0 : Math.max(ENTRIES_BYTES, bytes + ENTRIES_BYTES / 4);
+    return abandonedBytes > FIXED.entries / 2 ? 0 : Math.max(FIXED.entries, bytes + FIXED.entries / 4);
   }, false);
   return entries;
 }

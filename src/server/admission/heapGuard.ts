@@ -1,12 +1,8 @@
 import type { Heap } from '../../process/heap.js';
 import type { MemoryAccount } from './memoryAccount.js';
+import { HEAP } from './plan.js';
 
-/** Shares of the usable heap: from `SHORT` on old versions must go, and from `FULL` until `ROOM` no data may be added. */
-const SHORT = 0.85;
-const ROOM = 0.88;
-const FULL = 0.9;
-/** The share from which the next full collection may be the last. */
-const CRITICAL = 0.94;
+const { short: SHORT, room: ROOM, full: FULL, critical: CRITICAL } = HEAP.measured;
 /** A smaller error of the account, as a share of the heap, is not worth a collection. */
 const TOLERANCE = 0.02;
 
@@ -57,6 +53,7 @@ export class HeapGuard {
     return SHORT * this.heap.usableBytes - (lastingBytes + this.unaccountedBytes);
   }
 
+  /** Whether the next full collection may be the last. */
   get isCritical(): boolean {
     return this.isFull && this.account.bytes + this.suspectedBytes >= CRITICAL * this.heap.usableBytes;
   }

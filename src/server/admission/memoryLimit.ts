@@ -10,6 +10,7 @@ import { excessOfHistory } from '../storage/diskLimit.js';
 import { freesSpace } from '../stateMachine/entry/head.js';
 import { HeapGuard } from './heapGuard.js';
 import { type HeapUsers, MemoryAccount } from './memoryAccount.js';
+import { HEAP } from './plan.js';
 
 /** A peer that answers sends a report at least once a second. */
 const REPORT_COUNTS_MS = 3_000;
@@ -21,20 +22,6 @@ const EARLY_SNAPSHOT = { usedShare: 0.7, freedShare: 0.1 };
 const GROWTH_SHARE = 0.01;
 /** How long backups may keep a heap full, and thus hold up writes. */
 const BACKUP_GRACE_MS = 5_000;
-/** Decoded commands may fill the heap up to the first share, and may always take the second. */
-const DECODED_UP_TO_SHARE = 0.8;
-const DECODED_SHARE_MIN = 0.02;
-/** The same for the requests that are being served. */
-const REQUESTS_UP_TO_SHARE = 0.9;
-const REQUESTS_SHARE_MIN = 0.04;
-/** The same for watchers. */
-const WATCHERS_UP_TO_SHARE = 0.8;
-const WATCHERS_SHARE_MIN = 0.04;
-/** The same for the objects of answers, and for the replaced values that replies keep. */
-const ANSWERS_UP_TO_SHARE = 0.8;
-const ANSWERS_SHARE_MIN = 0.04;
-const PINNED_UP_TO_SHARE = 0.75;
-const PINNED_SHARE_MIN = 0.03;
 /** The text and the decoded value, with two bytes per character and with padding. */
 const DECODED_BYTES_PER_CHAR = 6;
 
@@ -211,56 +198,37 @@ export class MemoryLimit {
   }
 
   /**
+   * The heap that one of the uses in {@link HEAP} may take now: what can be added until the account, without the calls in
+   * progress, reaches the share `upTo`, or the measured heap becomes short.
+   * @param takenBytes what others take of that room
+   * @param passingBytes the part of the account that does not count, because it will be freed
+   */
+  computeRoom(
+    use: { readonly upTo: number; readonly min: number },
+    takenBytes = 0,
+    passingBytes = 0,
+  ): number {
+    const { account, guard, heapBytesMax } = this;
+    const heldBytes = account.bytes - account.transientBytes() - account.excessBytes - passingBytes;
+    const freeBytes = use.upTo * heapBytesMax - heldBytes * (1 + account.paddingShare);
+    return Math.max(use.min * heapBytesMax, Math.min(freeBytes, guard.headroomBytes) - takenBytes);
+  }
+
+  /**
    * The heap that all requests together may take now.
    * @param requestBytes what they have reserved so far
    */
-  computeRoom(requestBytes: number): number {
-    const leastBytes = REQUESTS_SHARE_MIN * this.heapBytesMax;
+  computeRequestRoom(requestBytes: number): number {
     // Entries stay in the log when their clients have given up, and may take two bytes for each character.
-    const uncommittedBytes = this.parts.node().uncommittedBytes;
+    const { uncommittedBytes } = this.parts.node();
+    const min = 2 * uncommittedBytes > HEAP.work.min * this.heapBytesMax ? 0 : HEAP.work.min;
     const answerBytes = this.account.transientBytes() - requestBytes;
-    const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE) - answerBytes - uncommittedBytes;
-    return Math.max(2 * uncommittedBytes > leastBytes ? 0 : leastBytes, freeBytes);
-  }
-
-  /**
-   * The heap that all watchers together may take now.
-   * @param watcherBytes what they take so far
-   */
-  computeWatcherRoom(watcherBytes: number): number {
-    const roomBytes = watcherBytes + this.freeBytesBelow(WATCHERS_UP_TO_SHARE, this.account.pinnedBytes);
-    return Math.max(WATCHERS_SHARE_MIN * this.heapBytesMax, roomBytes);
-  }
-
-  /**
-   * The heap that the objects of all answers together may take now.
-   * @param answerBytes what they take so far
-   */
-  computeAnswerRoom(answerBytes: number): number {
-    const othersBytes = this.account.transientBytes() - answerBytes;
-    return Math.max(
-      ANSWERS_SHARE_MIN * this.heapBytesMax,
-      this.freeBytesBelow(ANSWERS_UP_TO_SHARE) - othersBytes,
-    );
-  }
-
-  /**
-   * The heap that replaced values may take for the sake of replies.
-   * @param ignoredBytes what they take so far, and what ends soon by itself
-   */
-  computePinnedRoom(ignoredBytes: number): number {
-    const othersBytes = this.account.transientBytes() - ignoredBytes;
-    return Math.max(
-      PINNED_SHARE_MIN * this.heapBytesMax,
-      this.freeBytesBelow(PINNED_UP_TO_SHARE) - othersBytes,
-    );
+    return this.computeRoom({ upTo: HEAP.work.upTo, min }, answerBytes + uncommittedBytes);
   }
 
   /** The heap that a request can get once the other calls have ended. */
   get requestBytesMax(): number {
-    const passingBytes = this.account.pinnedBytes + this.parts.node().uncommittedBytes;
-    const freeBytes = this.freeBytesBelow(REQUESTS_UP_TO_SHARE, passingBytes);
-    return Math.max(REQUESTS_SHARE_MIN * this.heapBytesMax, freeBytes);
+    return this.computeRoom(HEAP.work, 0, this.account.pinnedBytes + this.parts.node().uncommittedBytes);
   }
 
   /** Starts a snapshot if the heap needs the memory that it would free. Call periodically, outside the node's steps. */
@@ -316,18 +284,8 @@ export class MemoryLimit {
 
   /** The cache of decoded commands also keeps the refused ones, so it gets only memory that nothing else needs. */
   private get decodedCharsMax(): number {
-    const freeBytes = this.guard.isFull ? 0 : this.freeBytesBelow(DECODED_UP_TO_SHARE);
-    return Math.max(DECODED_SHARE_MIN * this.parts.heap.bytesMax, freeBytes) / DECODED_BYTES_PER_CHAR;
-  }
-
-  /**
-   * What can be added, beside the calls in progress, until the account reaches this share of the heap, or the measured
-   * heap becomes short.
-   */
-  private freeBytesBelow(share: number, ignoredBytes = 0): number {
-    const { account, guard } = this;
-    const heldBytes = account.bytes - account.transientBytes() - account.excessBytes - ignoredBytes;
-    return Math.min(share * this.heapBytesMax - heldBytes * (1 + account.paddingShare), guard.headroomBytes);
+    const takenBytes = this.guard.isFull ? Infinity : 0;
+    return this.computeRoom(HEAP.decodedCommands, takenBytes) / DECODED_BYTES_PER_CHAR;
   }
 
   /** Followers and clients recognize these texts: see `classifyRefusal`. */

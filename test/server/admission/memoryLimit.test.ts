@@ -203,7 +203,7 @@ describe('the memory limit', () => {
     it('only when a measurement confirms the estimate, and then by no more than a quarter', async () => {
       heap.garbageBytes = 30 * MIB;
       expect([await overwrite(66, 0.5), limit.hasCompacted]).to.deep.equal([65, false]);
-      expect(limit.computeRoom(0)).to.be.above(20 * MIB);
+      expect(limit.computeRequestRoom(0)).to.be.above(20 * MIB);
       expect([await overwrite(5, 0.5), await overwrite(0)]).to.satisfy((sizes: number[]) =>
         sizes.every((mib) => mib >= 50 && mib <= 55),
       );
@@ -379,15 +379,15 @@ describe('the memory limit', () => {
     });
 
     it('leaves requests the free heap, and a little of a full one', () => {
-      expect(limit.computeRoom(0)).to.equal(63 * MIB);
+      expect(limit.computeRequestRoom(0)).to.equal(63 * MIB);
       collected(91);
-      expect(limit.computeRoom(0)).to.equal(4 * MIB);
+      expect(limit.computeRequestRoom(0)).to.equal(4 * MIB);
     });
 
     it('leaves requests nothing while entries of clients that have left fill the heap', () => {
       node = { ...node, uncommittedBytes: 32 * MIB, bytesSinceSnapshot: 0 };
       others.logBytes = () => 32 * MIB;
-      expect([limit.computeRoom(0), limit.requestBytesMax]).to.deep.equal([0, 63 * MIB]);
+      expect([limit.computeRequestRoom(0), limit.requestBytesMax]).to.deep.equal([0, 63 * MIB]);
     });
 
     it('drops the caches before it acts on a measurement', () => {
