@@ -8,7 +8,7 @@ import { SlotMap } from '../../util/slotMap.js';
 import type { Credentials } from '../net/credentials.js';
 import { decodeBody } from './encoding.js';
 import { readStringResponse } from './envelopes.js';
-import { parseMethodResponse, type ParserLimits } from './parser.js';
+import { parseMethodResponse } from './parser.js';
 import { methodCallBody } from './writer.js';
 import type { ParsedValue, XmlRpcValue } from './types.js';
 
@@ -49,8 +49,6 @@ export interface XmlRpcClientOptions extends Endpoint {
   readonly onResponse?: HttpClientOptions['onResponse'];
   /** Headers of every request, in addition to those that XML-RPC needs. */
   readonly headers?: Readonly<Record<string, string>>;
-  /** Limits for reading responses. @default RESPONSE_LIMITS */
-  readonly limits?: Partial<ParserLimits>;
 }
 
 export interface RequestOptions {
@@ -166,7 +164,6 @@ export class XmlRpcClient {
       isPlain = false,
       path = '/RPC2',
       bodyBytesMax = RESPONSE_BYTES_MAX,
-      limits,
       headers = {},
     } = this.options;
     const exchange = this.http.request(
@@ -187,9 +184,7 @@ export class XmlRpcClient {
       },
       (outcome) => {
         this.pending.take(number);
-        done(
-          outcome instanceof HttpError ? { error: errorOf(outcome) } : read({ host, port }, outcome, limits),
-        );
+        done(outcome instanceof HttpError ? { error: errorOf(outcome) } : read({ host, port }, outcome));
       },
     );
     const number = this.pending.add(exchange);
@@ -201,11 +196,7 @@ export class XmlRpcClient {
 /** The result of a call. The error is an `XmlRpcFault` or an `XmlRpcTransportError`. */
 type Outcome = { readonly value: ParsedValue } | { readonly error: Error };
 
-function read(
-  server: { readonly host: string; readonly port: number },
-  response: HttpResponse,
-  limits: Partial<ParserLimits> | undefined,
-): Outcome {
+function read(server: { readonly host: string; readonly port: number }, response: HttpResponse): Outcome {
   const { status, headers, body } = response;
   if (status !== 200) {
     const text = lineOf(reasonOfPage(body.toString('utf8').trim()), ERROR_TEXT_LENGTH);
@@ -213,9 +204,9 @@ function read(
   }
   try {
     const contentType = headers['content-type'];
-    const text = limits === undefined ? readStringResponse(body, contentType) : null;
+    const text = readStringResponse(body, contentType);
     if (text !== null) return { value: text };
-    const answer = parseMethodResponse(decodeBody(body, contentType), limits);
+    const answer = parseMethodResponse(decodeBody(body, contentType));
     return 'fault' in answer ? { error: answer.fault } : answer;
   } catch (error) {
     const reason = `${addressOf(server)}: the response cannot be read: ${connectionFailureText(error)}`;

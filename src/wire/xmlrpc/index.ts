@@ -13,10 +13,8 @@ export {
   CALL_LIMITS,
   parseMethodCall,
   parseMethodResponse,
-  RESPONSE_LIMITS,
   type MethodCall,
   type MethodResponse,
-  type ParserLimits,
 } from './parser.js';
 export {
   handleXmlRpc,

@@ -4,26 +4,19 @@ import { XmlScanner } from './scanner.js';
 import { isBlank, trimSpace } from '../xml/text.js';
 
 /** Limits on the cost of reading a document. A document beyond a limit is refused with -32600. */
-export interface ParserLimits {
-  /** How deep arrays and structs may be nested; never more than 1000, whatever is given. @default 64 */
+interface ParserLimits {
+  /** How deep arrays and structs may be nested. */
   readonly depthMax: number;
-  /** How many elements (start tags) the document may have. @default 250,000 in a call, 20,000,000 in a response */
+  /** How many elements (start tags) the document may have. */
   readonly elementsMax: number;
-  /** How many UTF-16 code units one string, name or other text may have. @default unlimited */
-  readonly stringLengthMax: number;
 }
 
 /** Limits of a call: as many elements as a body of 8 MiB full of hashes needs, read in about 50 ms. */
-export const CALL_LIMITS: ParserLimits = {
-  depthMax: 64,
-  elementsMax: 250_000,
-  stringLengthMax: Number.MAX_SAFE_INTEGER,
-};
+export const CALL_LIMITS: ParserLimits = { depthMax: 64, elementsMax: 250_000 };
 
 /** Limits of a response: the caller has asked for it, so a listing may be as large as its bytes allow. */
-export const RESPONSE_LIMITS: ParserLimits = { ...CALL_LIMITS, depthMax: 128, elementsMax: 20_000_000 };
+const RESPONSE_LIMITS: ParserLimits = { depthMax: 128, elementsMax: 20_000_000 };
 
-const DEPTH_MAX = 1000;
 /** How many characters of a malformed fault the error quotes. */
 const FAULT_TEXT_MAX = 200;
 
@@ -41,13 +34,13 @@ export type MethodResponse = { readonly value: ParsedValue } | { readonly fault:
  *
  * @throws XmlRpcParseError for anything wrong with the text.
  */
-export function parseMethodCall(text: string, limits?: Partial<ParserLimits>): MethodCall {
-  return completed(readMethodCall(text, limits));
+export function parseMethodCall(text: string): MethodCall {
+  return completed(readMethodCall(text));
 }
 
 /** {@link parseMethodCall} in slices. */
-export function* readMethodCall(text: string, limits?: Partial<ParserLimits>): Sliced<MethodCall> {
-  const reader = new DocumentReader(text, limits === undefined ? CALL_LIMITS : { ...CALL_LIMITS, ...limits });
+export function* readMethodCall(text: string): Sliced<MethodCall> {
+  const reader = new DocumentReader(text, CALL_LIMITS);
   // The reader's constructor has already scanned every character.
   if (text.length > SLICE_CHARS) yield;
   return yield* reader.methodCall();
@@ -58,8 +51,8 @@ export function* readMethodCall(text: string, limits?: Partial<ParserLimits>): S
  *
  * @throws XmlRpcParseError for anything wrong with the text.
  */
-export function parseMethodResponse(text: string, limits?: Partial<ParserLimits>): MethodResponse {
-  return completed(new DocumentReader(text, { ...RESPONSE_LIMITS, ...limits }).methodResponse());
+export function parseMethodResponse(text: string): MethodResponse {
+  return completed(new DocumentReader(text, RESPONSE_LIMITS).methodResponse());
 }
 
 /** Values whose start tag has been read, and whose rest may take many slices. All others need no generator. */
@@ -72,12 +65,10 @@ type UnfinishedValue = typeof ARRAY | typeof STRUCT | typeof LONG_STRING;
 class DocumentReader {
   private readonly scanner: XmlScanner;
   private readonly depthMax: number;
-  private readonly stringLengthMax: number;
 
   constructor(text: string, limits: ParserLimits) {
     this.scanner = new XmlScanner(text, limits.elementsMax);
-    this.depthMax = Math.min(limits.depthMax, DEPTH_MAX);
-    this.stringLengthMax = limits.stringLengthMax;
+    this.depthMax = limits.depthMax;
   }
 
   *methodCall(): Sliced<MethodCall> {
@@ -154,7 +145,7 @@ class DocumentReader {
     const text = this.scanner.characters();
     if (this.scanner.atEnd()) {
       this.scanner.close('value');
-      return this.withinLength(text);
+      return text;
     }
     if (!isBlank(text)) throw this.scanner.invalid('<value> holds both text and an element');
     const type = this.scanner.child();
@@ -218,7 +209,7 @@ class DocumentReader {
       yield;
     }
     parts.push(this.leaf('string'));
-    return this.withinLength(parts.join(''));
+    return parts.join('');
   }
 
   private *array(depth: number): Sliced<ParsedValue[]> {
@@ -268,13 +259,6 @@ class DocumentReader {
   private leaf(name: string): string {
     const text = this.scanner.characters();
     this.scanner.close(name);
-    return this.withinLength(text);
-  }
-
-  private withinLength(text: string): string {
-    if (text.length > this.stringLengthMax) {
-      throw this.scanner.invalid(`a text is longer than ${this.stringLengthMax} characters`);
-    }
     return text;
   }
 

@@ -14,7 +14,7 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from './types.js';
-import { readMethodCall, type MethodCall, type ParserLimits } from './parser.js';
+import { readMethodCall, type MethodCall } from './parser.js';
 import { methodResponsePieces, serializeFault, shortMethodResponse } from './writer.js';
 
 const BODY_BYTES_MAX = 8 * 1024 * 1024;
@@ -47,8 +47,6 @@ export interface XmlRpcServerOptions {
   readonly dispatch: Dispatch;
   /** The size limit of the body for a request with these headers; a larger one gets HTTP 413. @default 8 MiB */
   readonly bodyBytesMax?: (headers: IncomingHttpHeaders) => number;
-  /** Limits for reading calls. @default CALL_LIMITS */
-  readonly limits?: Partial<ParserLimits>;
   /** The fault for the error with which a request was not admitted. Without a fault, the answer is HTTP 503. */
   readonly requestFault?: (error: unknown) => XmlRpcFault | undefined;
   /** The same for an error with which a later wait of the call has ended. Without a fault, the answer is -32603. */
@@ -91,9 +89,8 @@ function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void 
   let methodCall: MethodCall | Promise<MethodCall>;
   try {
     const contentType = call.request.headers['content-type'];
-    const { limits } = options;
-    const known = limits ? null : (readBase64Call(body, contentType) ?? readStringCall(body, contentType));
-    methodCall = known ?? call.ticket.run(callIn(body, contentType, limits));
+    const known = readBase64Call(body, contentType) ?? readStringCall(body, contentType);
+    methodCall = known ?? call.ticket.run(callIn(body, contentType));
   } catch (error) {
     refuse(error);
     return;
@@ -102,8 +99,8 @@ function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void 
   else answer(call, methodCall, options);
 }
 
-function* callIn(body: Buffer, contentType?: string, limits?: Partial<ParserLimits>): Sliced<MethodCall> {
-  return yield* readMethodCall(yield* decodeLongBody(body, contentType), limits);
+function* callIn(body: Buffer, contentType?: string): Sliced<MethodCall> {
+  return yield* readMethodCall(yield* decodeLongBody(body, contentType));
 }
 
 function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOptions): void {

@@ -1,15 +1,15 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { parseMethodCall, XmlRpcParseError, type ParserLimits } from '../../../src/wire/xmlrpc/index.js';
+import { parseMethodCall, XmlRpcParseError } from '../../../src/wire/xmlrpc/index.js';
 import { anyCodePoint } from '../../support/anyCodePoint.js';
 
 const valued = (content: string): string =>
   `<methodCall><methodName>m</methodName><params><param>${content}</param></params></methodCall>`;
 const typed = (content: string): string => valued(`<value>${content}</value>`);
 
-function failure(text: string, limits?: Partial<ParserLimits>): XmlRpcParseError {
+function failure(text: string): XmlRpcParseError {
   try {
-    parseMethodCall(text, limits);
+    parseMethodCall(text);
   } catch (error) {
     if (error instanceof XmlRpcParseError) return error;
     throw error;
@@ -190,26 +190,21 @@ describe('XML-RPC parser: what it refuses', () => {
 
     it('refuse what is nested deeper than the depth allowed', () => {
       expect(failure(nested(65)).message).to.match(/deeper than 64 levels/);
-      expect(failure(nested(3), { depthMax: 2 }).message).to.match(/deeper than 2 levels/);
-      expect(parseMethodCall(nested(2), { depthMax: 2 }).params).to.have.length(1);
+      expect(parseMethodCall(nested(64)).params).to.have.length(1);
     });
 
-    it('protect the stack whatever depth is asked for', () => {
-      expect(failure(nested(100_000), { depthMax: Infinity }).message).to.match(/deeper than 1000 levels/);
-      expect(parseMethodCall(nested(1000), { depthMax: Infinity }).params).to.have.length(1);
+    it('protect the stack whatever the depth', () => {
+      expect(failure(nested(100_000)).message).to.match(/deeper than 64 levels/);
     });
 
     it('refuse more elements than allowed', () => {
-      const text = typed('<array><data><value/><value/></data></array>');
-      expect(parseMethodCall(text, { elementsMax: 9 }).params).to.deep.equal([['', '']]);
-      expect(failure(text, { elementsMax: 8 }).message).to.match(/more than 8 elements/);
-      expect(failure(text, { elementsMax: 8 }).faultCode).to.equal(-32600);
-    });
-
-    it('refuse a longer string than allowed, whether it has a type or not', () => {
-      expect(parseMethodCall(typed('abc'), { stringLengthMax: 3 }).params).to.deep.equal(['abc']);
-      expect(failure(typed('abcd'), { stringLengthMax: 3 }).message).to.match(/longer than 3 characters/);
-      expect(failure(typed('<string>abcd</string>'), { stringLengthMax: 3 }).faultCode).to.equal(-32600);
+      // Seven elements are not items of the array.
+      const withElements = (count: number): string =>
+        typed(`<array><data>${'<value/>'.repeat(count - 7)}</data></array>`);
+      expect(parseMethodCall(withElements(250_000)).params[0]).to.have.length(249_993);
+      const error = failure(withElements(250_001));
+      expect(error.message).to.match(/more than 250000 elements/);
+      expect(error.faultCode).to.equal(-32600);
     });
   });
 

@@ -17,7 +17,7 @@ import {
 import { anyText, carried, values, xmlText } from '../../support/xmlrpcArbitraries.js';
 
 function readBack(value: XmlRpcValue): ParsedValue {
-  const response = parseMethodResponse(serializeMethodResponse(value), { depthMax: 1000 });
+  const response = parseMethodResponse(serializeMethodResponse(value));
   if ('fault' in response) throw response.fault;
   return response.value;
 }
