@@ -2,8 +2,9 @@
 // envelope around their string or Base64, so they are recognized without parsing. Any other document gives null, and goes
 // to the parser.
 import { isAscii } from 'node:buffer';
-import { completed, SLICE_CHARS } from '../../util/slices/sliced.js';
+import { completed, SLICE_CHARS, type Sliced } from '../../util/slices/sliced.js';
 import { expandReferences, indexOfForbidden } from '../xml/text.js';
+import { decodeLongBody } from './encoding.js';
 import { type MethodCall, readMethodCall } from './parser.js';
 
 const CALL = String.raw`^<\?xml version="1\.0"\?><methodCall><methodName>([\w.:/]{1,100})</methodName><params><param><value>`;
@@ -19,6 +20,15 @@ const ONLY_PARAMETER = `${CLOSING}</value></param></params></methodCall>`;
 const ENVELOPE_BYTES_MAX = 192;
 /** A multiple of four, and short enough for V8's young generation. */
 const PART_CHARS = 64 * 1024;
+
+/**
+ * Any call, by the fast path if its envelope is known.
+ * @throws XmlRpcParseError for anything wrong with the body
+ */
+export function* readCall(body: Buffer, contentType: string | undefined): Sliced<MethodCall> {
+  const known = readBase64Call(body, contentType) ?? readStringCall(body, contentType);
+  return known ?? (yield* readMethodCall(yield* decodeLongBody(body, contentType)));
+}
 
 /** The call of a method with one short string. */
 export function readStringCall(body: Buffer, contentType: string | undefined): MethodCall | null {

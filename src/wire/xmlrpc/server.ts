@@ -1,25 +1,19 @@
+// The steps of one XML-RPC call: read it, dispatch it, and answer with its value or a fault.
 import type { IncomingHttpHeaders } from 'node:http';
-import { bytesOf } from '../http/body.js';
 import type { ClientCall } from '../http/clientCall.js';
 import type { HttpCall } from '../http/httpCall.js';
-import { WHOLE_REPLIES_SHARE } from '../replyMemory.js';
-import type { Sliced } from '../../util/slices/sliced.js';
-import { decodeLongBody } from './encoding.js';
-import { readBase64Call, readStringCall } from './envelopes.js';
-import {
-  FAULT_CODES,
-  PrebuiltXml,
-  XmlRpcFault,
-  XmlRpcParseError,
-  type ParsedValue,
-  type XmlRpcValue,
-} from './types.js';
-import { readMethodCall, type MethodCall } from './parser.js';
-import { methodResponsePieces, serializeFault, shortMethodResponse } from './writer.js';
+import { readCall } from './envelopes.js';
+import { sendLongResponse } from './longResponse.js';
+import type { MethodCall } from './parser.js';
+import { FAULT_CODES, XmlRpcFault, XmlRpcParseError, type ParsedValue, type XmlRpcValue } from './types.js';
+import { serializeFault, shortMethodResponse } from './writer.js';
 
 const BODY_BYTES_MAX = 8 * 1024 * 1024;
-const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says';
 const CONTENT_TYPE = 'text/xml; charset=utf-8';
+
+const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says';
+const NOT_READ = 'internal error while reading the request';
+const NOT_ANSWERED = 'internal error: the server could not answer this call';
 
 /** The context of a call, for dispatch functions. */
 export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin' | 'ticket'> & {
@@ -66,31 +60,25 @@ export function handleXmlRpc(call: HttpCall, options: XmlRpcServerOptions): void
   const bytesMax = options.bodyBytesMax?.(call.request.headers) ?? BODY_BYTES_MAX;
   const answersRefusal = (error: unknown): boolean => {
     const fault = options.requestFault?.(error);
+    if (fault === undefined) return false;
     // The rest of the body is not read.
-    if (fault !== undefined)
-      call.send(200, CONTENT_TYPE, serializeFault(fault.faultCode, fault.faultString), {
-        Connection: 'close',
-      });
-    return fault !== undefined;
+    call.send(200, CONTENT_TYPE, serializeFault(fault.faultCode, fault.faultString), { Connection: 'close' });
+    return true;
   };
   call.readBody({ bytesMax, format: 'json', answersRefusal }, (body) => {
-    if (body === 'not inflatable') replyFault(call, FAULT_CODES.NOT_WELL_FORMED, NOT_INFLATABLE);
+    if (body === 'not inflatable') sendFault(call, FAULT_CODES.NOT_WELL_FORMED, NOT_INFLATABLE);
     else read(call, body, options);
   });
 }
 
 function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void {
   const refuse = (error: unknown): void => {
-    const fault = options.waitFault?.(error, call);
-    if (error instanceof XmlRpcParseError) replyFault(call, error.faultCode, error.message);
-    else if (fault !== undefined) replyFault(call, fault.faultCode, fault.faultString);
-    else replyFault(call, FAULT_CODES.INTERNAL_ERROR, 'internal error while reading the request');
+    const fault = error instanceof XmlRpcParseError ? error : options.waitFault?.(error, call);
+    sendFault(call, fault?.faultCode ?? FAULT_CODES.INTERNAL_ERROR, fault?.message ?? NOT_READ);
   };
   let methodCall: MethodCall | Promise<MethodCall>;
   try {
-    const contentType = call.request.headers['content-type'];
-    const known = readBase64Call(body, contentType) ?? readStringCall(body, contentType);
-    methodCall = known ?? call.ticket.run(callIn(body, contentType));
+    methodCall = call.ticket.run(readCall(body, call.request.headers['content-type']));
   } catch (error) {
     refuse(error);
     return;
@@ -99,71 +87,45 @@ function read(call: HttpCall, body: Buffer, options: XmlRpcServerOptions): void 
   else answer(call, methodCall, options);
 }
 
-function* callIn(body: Buffer, contentType?: string): Sliced<MethodCall> {
-  return yield* readMethodCall(yield* decodeLongBody(body, contentType));
-}
-
-function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOptions): void {
-  const fail = (error: unknown): void => {
-    call.failed(error);
-    if (!(error instanceof XmlRpcFault)) call.internalError(error);
-    const fault = error instanceof XmlRpcFault ? error : internalError();
-    replyFault(call, fault.faultCode, fault.faultString);
-  };
-  const succeed = (value: XmlRpcValue): void => {
-    call.answered('ok');
-    const short = shortMethodResponse(value);
-    if (short !== null) replyXml(call, short);
-    else
-      replyInPieces(call, value).catch((error: unknown) => {
-        if (!call.isGone) fail(options.waitFault?.(error, call) ?? error);
-      });
-  };
+function answer(call: HttpCall, { methodName, params }: MethodCall, options: XmlRpcServerOptions): void {
   let result: XmlRpcValue | Promise<XmlRpcValue>;
   try {
-    result = options.dispatch(methodCall.methodName, methodCall.params, call);
+    result = options.dispatch(methodName, params, call);
   } catch (error) {
-    fail(error);
+    fail(call, error);
     return;
   }
-  if (result instanceof Promise) result.then(succeed, fail);
-  else succeed(result);
+  if (result instanceof Promise)
+    result.then(
+      (value) => succeed(call, value, options),
+      (error: unknown) => fail(call, error),
+    );
+  else succeed(call, result, options);
 }
 
-function replyInPieces(call: HttpCall, value: XmlRpcValue): Promise<void> {
-  // The pieces of a file map are cached, so holding them all costs little, unless the map is too large for that.
-  const sharedBytesMax = WHOLE_REPLIES_SHARE * call.budgets.replies.capacity;
-  const cachedBytes = cachedBytesOf(value);
-  const isCached = cachedBytes > 0 && cachedBytes <= sharedBytesMax;
-  let isShared = false;
-  function* pieces(): Generator<Uint8Array, void, undefined> {
-    for (const piece of methodResponsePieces(value)) {
-      // Only the bytes that many replies share come as bytes.
-      isShared ||= typeof piece !== 'string';
-      yield bytesOf(piece);
-    }
+function succeed(call: HttpCall, value: XmlRpcValue, options: XmlRpcServerOptions): void {
+  call.answered('ok');
+  const short = shortMethodResponse(value);
+  if (short !== null) send(call, short);
+  else
+    sendLongResponse(call, CONTENT_TYPE, value).catch((error: unknown) => {
+      if (!call.isGone) fail(call, options.waitFault?.(error, call) ?? error);
+    });
+}
+
+function fail(call: HttpCall, error: unknown): void {
+  call.failed(error);
+  if (error instanceof XmlRpcFault) sendFault(call, error.faultCode, error.faultString);
+  else {
+    call.internalError(error);
+    sendFault(call, FAULT_CODES.INTERNAL_ERROR, NOT_ANSWERED);
   }
-  return call.sendPieces(200, CONTENT_TYPE, pieces, undefined, {
-    wholeBytesMax: isCached ? sharedBytesMax : undefined,
-    isShared: () => isShared,
-  });
 }
 
-/** Includes the results of a multicall, each of which is in an array of its own. */
-function cachedBytesOf(value: XmlRpcValue, depth = 0): number {
-  if (value instanceof PrebuiltXml) return value.bytes;
-  if (depth === 2 || !Array.isArray(value)) return 0;
-  return (value as XmlRpcValue[]).reduce<number>((sum, item) => sum + cachedBytesOf(item, depth + 1), 0);
+function sendFault(call: HttpCall, faultCode: number, faultString: string): void {
+  send(call, serializeFault(faultCode, faultString));
 }
 
-function replyFault(call: HttpCall, faultCode: number, faultString: string): void {
-  replyXml(call, serializeFault(faultCode, faultString));
-}
-
-function replyXml(call: HttpCall, xml: string): void {
+function send(call: HttpCall, xml: string): void {
   if (!call.isGone) call.send(200, CONTENT_TYPE, xml);
-}
-
-function internalError(): XmlRpcFault {
-  return new XmlRpcFault(FAULT_CODES.INTERNAL_ERROR, 'internal error: the server could not answer this call');
 }
