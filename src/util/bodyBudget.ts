@@ -1,12 +1,10 @@
 import {
   Budget,
   type Holding,
-  isLarge,
   type Piece,
   RESERVE_SHARE,
   sizeOf,
   SMALL_SHARE,
-  staysSmall,
   type Verdict,
 } from './budget.js';
 
@@ -38,7 +36,7 @@ export class BodyBudget extends Budget {
   protected override decide(holding: Holding, item: number | Piece, remainder: number): Verdict {
     const { capacity } = this;
     const size = sizeOf(item);
-    const isSmall = staysSmall(holding, size + remainder, capacity);
+    const isSmall = holding.staysSmall(size + remainder, capacity);
     if (isSmall && this.smallTotal + this.waitingSmallTotal + size <= RESERVE_SHARE * capacity)
       return 'small';
     const freeBytes = capacity - this.used - size;
@@ -85,7 +83,7 @@ export class BodyBudget extends Budget {
     let least: Holding | undefined;
     let hasComplete = false;
     for (const holding of this.holdings) {
-      if (!isLarge(holding)) continue;
+      if (!holding.isLarge) continue;
       if (holding.remainder === 0) hasComplete = true;
       else if (holding.remainder < (least?.remainder ?? Infinity)) least = holding;
     }

@@ -51,18 +51,31 @@ export interface Share {
   release(): void;
 }
 
-export interface Holding {
-  readonly holder: Holder;
-  amount: number;
+/** What a budget records about one share. */
+export class Holding {
+  amount = 0;
   /** The part of `amount` that is not in pieces. */
-  plainAmount: number;
-  pieces: Piece[];
+  plainAmount = 0;
+  readonly pieces: Piece[] = [];
   /** Includes what the holder is waiting for. */
-  remainder: number;
-  isSmall: boolean;
-  waiters: Waiter[];
+  remainder = 0;
+  /** An empty holding is small. */
+  isLarge = false;
+  waiters: Waiter[] = [];
   /** From the first poll on. */
   stallWatch: StallWatch | undefined;
+
+  constructor(readonly holder: Holder) {}
+
+  /** Whether the holder is large, and is not waiting. */
+  get isRunning(): boolean {
+    return this.isLarge && this.waiters.length === 0;
+  }
+
+  /** Whether the holder is small, and would still be with this much more. */
+  staysSmall(added: number, capacity: number): boolean {
+    return !this.isLarge && this.amount + added <= SMALL_SHARE * capacity;
+  }
 }
 
 interface Waiter {
@@ -94,6 +107,8 @@ export type Verdict = 'small' | 'large' | 'waits';
 export class Budget {
   /** Since the start. A waiter that gives up counts as refused. */
   readonly counts = { waits: 0, refusals: 0, evictions: 0 };
+  used = 0;
+  waiting = 0;
   /** Oldest first. */
   protected readonly holdings = new Set<Holding>();
   /** The amounts of the small holders that are not waiting, and of those that are. */
@@ -105,8 +120,6 @@ export class Budget {
   private readonly preferred = new LinkedList<Waiter>();
   private readonly ordinary = new LinkedList<Waiter>();
   private isPreferredNext = false;
-  private waiterCount = 0;
-  private total = 0;
   private wanted = 0;
   /** The number of large holders that are not waiting. */
   private running = 0;
@@ -123,16 +136,8 @@ export class Budget {
     private readonly mayRunAlone = true,
   ) {}
 
-  get used(): number {
-    return this.total;
-  }
-
   get capacity(): number {
     return this.capacityFor(0);
-  }
-
-  get waiting(): number {
-    return this.waiterCount;
   }
 
   /** For how long the oldest waiter has waited; 0 without waiters. */
@@ -145,25 +150,16 @@ export class Budget {
   /** What the next waiter lacks; 0 without waiters. */
   get shortfall(): number {
     const size = sizeOf((this.growing.first ?? this.ordinary.first ?? this.preferred.first)?.item ?? 0);
-    return size === 0 ? 0 : Math.max(0, this.total + size - this.capacityFor(size));
+    return size === 0 ? 0 : Math.max(0, this.used + size - this.capacityFor(size));
   }
 
   /** What is used and what the waiters ask for, together. */
   get demand(): number {
-    return this.total + this.wanted;
+    return this.used + this.wanted;
   }
 
   open(holder: Holder = {}): Share {
-    const holding: Holding = {
-      holder,
-      amount: 0,
-      plainAmount: 0,
-      pieces: [],
-      remainder: 0,
-      isSmall: true,
-      waiters: [],
-      stallWatch: undefined,
-    };
+    const holding = new Holding(holder);
     return {
       amount: () => holding.amount,
       tryAdd: (item, remainder = 0) => this.tryAdd(holding, item, remainder),
@@ -183,7 +179,7 @@ export class Budget {
 
   /** A holder has done a slice of its work. Many holders that take turns all finish late, but their queue is not stuck. */
   noteProgress(): void {
-    if (this.waiterCount > 0) this.movedAtMs = performance.now();
+    if (this.waiting > 0) this.movedAtMs = performance.now();
   }
 
   evictAll(): void {
@@ -198,12 +194,12 @@ export class Budget {
   protected decide(holding: Holding, item: number | Piece, _remainder: number, isFirst: boolean): Verdict {
     const size = sizeOf(item);
     const capacity = this.capacityFor(size);
-    const granted = staysSmall(holding, size, capacity) ? 'small' : 'large';
+    const granted = holding.staysSmall(size, capacity) ? 'small' : 'large';
     const isCountedAlready = typeof item !== 'number' && this.pieces.has(item);
     if (size === 0 || isCountedAlready) return granted;
     if (granted === 'small' && this.fitsReserve(holding, size, capacity)) return 'small';
-    if (!isFirst && !isRunning(holding)) return 'waits';
-    if (this.total + size <= capacity) return granted;
+    if (!isFirst && !holding.isRunning) return 'waits';
+    if (this.used + size <= capacity) return granted;
     // A holder that runs alone counts as large. Otherwise small holders would take turns at growing without a limit.
     return this.mayRunAlone && this.isAlone(holding, capacity) ? 'large' : 'waits';
   }
@@ -216,7 +212,7 @@ export class Budget {
 
   /** Whether no other large holder is running, and the small ones are within their reserve. */
   private isAlone(holding: Holding, capacity: number): boolean {
-    const others = this.running - (isRunning(holding) ? 1 : 0);
+    const others = this.running - (holding.isRunning ? 1 : 0);
     return others === 0 && this.smallTotal <= RESERVE_SHARE * capacity;
   }
 
@@ -242,6 +238,7 @@ export class Budget {
   protected update(holding: Holding, change: () => unknown): void {
     this.tally(holding, -1);
     change();
+    holding.isLarge &&= holding.amount > 0;
     this.tally(holding, 1);
     if (holding.amount === 0) this.holdings.delete(holding);
     else this.holdings.add(holding);
@@ -251,12 +248,12 @@ export class Budget {
     holding: Holding,
     item: number | Piece,
     remainder: number,
-    isFirst = this.waiterCount === 0,
+    isFirst = this.waiting === 0,
   ): boolean {
     const verdict = this.decide(holding, item, remainder, isFirst);
     if (verdict === 'waits') return false;
     holding.remainder = remainder;
-    this.force(holding, item, verdict === 'small');
+    this.force(holding, item, verdict === 'large');
     return true;
   }
 
@@ -264,9 +261,9 @@ export class Budget {
     return new Promise((end) => {
       const waiter: Waiter = { holding, item, remainder, sinceMs: performance.now(), end };
       const queue = holding.holder.isPreferred === true ? this.preferred : this.ordinary;
-      waiter.leaveQueue = (isLarge(holding) ? this.growing : queue).push(waiter);
+      waiter.leaveQueue = (holding.isLarge ? this.growing : queue).push(waiter);
       this.wanted += sizeOf(item);
-      this.waiterCount += 1;
+      this.waiting += 1;
       this.counts.waits += 1;
       holding.remainder = sizeOf(item) + remainder;
       this.update(holding, () => holding.waiters.push(waiter));
@@ -275,18 +272,18 @@ export class Budget {
     });
   }
 
-  private force(holding: Holding, item: number | Piece, isSmall?: boolean): void {
+  private force(holding: Holding, item: number | Piece, isLarge?: boolean): void {
     const size = typeof item === 'number' ? Math.max(item, -holding.plainAmount) : item.length;
     if (typeof item === 'number') {
       holding.plainAmount += size;
-      this.total += size;
+      this.used += size;
     } else {
       holding.pieces.push(item);
       this.countPiece(item, 1);
     }
     this.update(holding, () => {
       holding.amount += size;
-      holding.isSmall = isSmall ?? holding.amount <= SMALL_SHARE * this.capacity;
+      holding.isLarge = isLarge ?? holding.amount > SMALL_SHARE * this.capacity;
     });
     if (holding.holder.progress !== undefined) this.startPolling();
     if (size < 0) this.reconsider();
@@ -306,7 +303,7 @@ export class Budget {
     this.force(holding, amount - holding.amount);
     if (amount === 0) return;
     for (const oldest of this.holdings) {
-      if (this.holdings.size === 1 || this.total <= this.capacity) return;
+      if (this.holdings.size === 1 || this.used <= this.capacity) return;
       this.evict(oldest);
     }
   }
@@ -315,7 +312,7 @@ export class Budget {
     if (holding.amount === 0 && holding.waiters.length === 0) return;
     for (const waiter of holding.waiters) this.endWait(waiter, false);
     for (const piece of holding.pieces.splice(0)) this.countPiece(piece, -1);
-    this.total -= holding.plainAmount;
+    this.used -= holding.plainAmount;
     holding.stallWatch = undefined;
     this.update(holding, () => (holding.amount = holding.plainAmount = holding.remainder = 0));
     this.reconsider();
@@ -327,14 +324,14 @@ export class Budget {
 
   private countPiece(piece: Piece, change: 1 | -1): void {
     const count = this.pieces.get(piece) ?? 0;
-    if (count === 0 || count + change === 0) this.total += change * piece.length;
+    if (count === 0 || count + change === 0) this.used += change * piece.length;
     if (count + change === 0) this.pieces.delete(piece);
     else this.pieces.set(piece, count + change);
   }
 
   private tally(holding: Holding, sign: 1 | -1): void {
     const isWaiting = holding.waiters.length > 0;
-    if (isLarge(holding)) this.running += isWaiting ? 0 : sign;
+    if (holding.isLarge) this.running += isWaiting ? 0 : sign;
     else if (isWaiting) this.waitingSmallTotal += sign * holding.amount;
     else this.smallTotal += sign * holding.amount;
   }
@@ -347,7 +344,7 @@ export class Budget {
 
   /** Not at once, because a holder may release its share only to replace it. */
   private reconsider(): void {
-    if (this.waiterCount === 0 || this.isAdmissionDue) return;
+    if (this.waiting === 0 || this.isAdmissionDue) return;
     this.isAdmissionDue = true;
     queueMicrotask(() => {
       this.isAdmissionDue = false;
@@ -359,7 +356,7 @@ export class Budget {
     const { holding, item } = waiter;
     waiter.leaveQueue?.();
     this.wanted -= sizeOf(item);
-    this.waiterCount -= 1;
+    this.waiting -= 1;
     this.update(holding, () => (holding.waiters = holding.waiters.filter((other) => other !== waiter)));
     waiter.end(isAdmitted);
   }
@@ -370,8 +367,8 @@ export class Budget {
       .filter((holding) => this.hasStalled(holding))
       .sort((one, other) => other.amount - one.amount);
     for (const holding of stalled) {
-      const isHarmless = holding.isSmall && this.smallTotal <= (RESERVE_SHARE * this.capacity) / 2;
-      if (this.waiterCount === 0 || isHarmless) return;
+      const isHarmless = !holding.isLarge && this.smallTotal <= (RESERVE_SHARE * this.capacity) / 2;
+      if (this.waiting === 0 || isHarmless) return;
       this.evict(holding);
       this.admitWaiters();
     }
@@ -381,7 +378,7 @@ export class Budget {
   private hasStalled(holding: Holding): boolean {
     const progress = holding.waiters.length > 0 ? undefined : holding.holder.progress?.();
     const watch = (holding.stallWatch ??= new StallWatch());
-    const pace = watch.poll(progress, this.waiterCount > 0);
+    const pace = watch.poll(progress, this.waiting > 0);
     if (pace === 'moving') this.movedAtMs = performance.now();
     return pace === 'stalled';
   }
@@ -404,8 +401,7 @@ export class Budget {
       this.endWait(waiter, false);
     }
     this.reconsider();
-    if (this.waiterCount > 0 || [...this.holdings].some(({ holder }) => holder.progress !== undefined))
-      return;
+    if (this.waiting > 0 || [...this.holdings].some(({ holder }) => holder.progress !== undefined)) return;
     clearInterval(this.timer);
     this.timer = undefined;
   }
@@ -413,18 +409,4 @@ export class Budget {
 
 export function sizeOf(item: number | Piece): number {
   return typeof item === 'number' ? item : item.length;
-}
-
-export function isLarge({ amount, isSmall }: Holding): boolean {
-  return amount > 0 && !isSmall;
-}
-
-/** Whether the holder is small, and would still be with this much more. */
-export function staysSmall(holding: Holding, added: number, capacity: number): boolean {
-  return !isLarge(holding) && holding.amount + added <= SMALL_SHARE * capacity;
-}
-
-/** Whether the holder is large, and is not waiting. */
-function isRunning(holding: Holding): boolean {
-  return isLarge(holding) && holding.waiters.length === 0;
 }
