@@ -84,13 +84,11 @@ export interface PendingRequest {
  * call, because only the caller knows whether sending it again is safe.
  */
 export class XmlRpcClient {
-  private readonly options: XmlRpcClientOptions;
   private readonly http: HttpClient;
   private readonly pending = new SlotMap<HttpExchange>();
   private closed = false;
 
-  constructor(options: XmlRpcClientOptions) {
-    this.options = options;
+  constructor(private readonly options: XmlRpcClientOptions) {
     const { keepAlive = true, maxSockets = Infinity, lookup, credentials, onResponse } = options;
     this.http =
       options.http ??
@@ -109,11 +107,11 @@ export class XmlRpcClient {
   ): Promise<ParsedValue> {
     return new Promise((resolve, reject) => {
       const { signal } = options;
-      const onAbort = (): void => exchange.abort('the call was given up');
-      const exchange = this.begin(methodName, params, options, (outcome) => {
+      const onAbort = (): void => request.abort();
+      const request = this.request(methodName, params, options, (error, value = null) => {
         signal?.removeEventListener('abort', onAbort);
-        if ('error' in outcome) reject(outcome.error);
-        else resolve(outcome.value);
+        if (error === null) resolve(value);
+        else reject(error);
       });
       if (signal?.aborted === true) onAbort();
       else signal?.addEventListener('abort', onAbort);
@@ -124,39 +122,9 @@ export class XmlRpcClient {
   request(
     methodName: string,
     params: readonly XmlRpcValue[],
-    options: RequestOptions,
+    { timeoutMs, headMs, extension, headers: added, after }: RequestOptions,
     done: Done,
   ): PendingRequest {
-    const exchange = this.begin(methodName, params, options, (outcome) => {
-      if ('error' in outcome) done(outcome.error);
-      else done(null, outcome.value);
-    });
-    return { exchange, abort: () => exchange.abort('the call was given up') };
-  }
-
-  /** Whether a call would have to wait for a connection. */
-  get wouldWait(): boolean {
-    return this.http.wouldWait(this.options);
-  }
-
-  /** Closes the connections that have no call in flight. */
-  closeIdle(): void {
-    this.http.closeIdle();
-  }
-
-  /** Aborts all calls and closes the client's own connections. Later calls fail with `EABORTED`. */
-  close(): void {
-    this.closed = true;
-    for (const [, exchange] of this.pending.all()) exchange.abort('the client was closed');
-    if (this.options.http === undefined) this.http.close();
-  }
-
-  private begin(
-    methodName: string,
-    params: readonly XmlRpcValue[],
-    { timeoutMs, headMs, extension, headers: added, after }: RequestOptions,
-    done: (outcome: Outcome) => void,
-  ): HttpExchange {
     const {
       host,
       port,
@@ -182,14 +150,34 @@ export class XmlRpcClient {
         extension,
         after: after?.exchange,
       },
-      (outcome) => {
+      (response) => {
         this.pending.take(number);
-        done(outcome instanceof HttpError ? { error: errorOf(outcome) } : read({ host, port }, outcome));
+        const outcome =
+          response instanceof HttpError ? { error: errorOf(response) } : read({ host, port }, response);
+        if ('error' in outcome) done(outcome.error);
+        else done(null, outcome.value);
       },
     );
     const number = this.pending.add(exchange);
     if (this.closed) exchange.abort('the client is closed');
-    return exchange;
+    return { exchange, abort: () => exchange.abort('the call was given up') };
+  }
+
+  /** Whether a call would have to wait for a connection. */
+  get wouldWait(): boolean {
+    return this.http.wouldWait(this.options);
+  }
+
+  /** Closes the connections that have no call in flight. */
+  closeIdle(): void {
+    this.http.closeIdle();
+  }
+
+  /** Aborts all calls and closes the client's own connections. Later calls fail with `EABORTED`. */
+  close(): void {
+    this.closed = true;
+    for (const [, exchange] of this.pending.all()) exchange.abort('the client was closed');
+    if (this.options.http === undefined) this.http.close();
   }
 }
 

@@ -175,7 +175,7 @@ class Output {
   /** Writes a scalar, or the start of anything else. */
   add(value: XmlRpcValue): void {
     if (typeof value === 'string' && value.length > SLICE_CHARS) {
-      this.enter('<value><string>', new TextFrame(value));
+      this.frames.push(new PiecesFrame(textParts(value)));
       return;
     }
     const scalar = scalarXml(value);
@@ -204,12 +204,12 @@ class Output {
 
   private addObject(value: XmlRpcValue): void {
     if (value instanceof Uint8Array && value.length > BASE64_PART_BYTES)
-      this.frames.push(new PrebuiltFrame(new PrebuiltXml(() => base64Parts(value))));
+      this.frames.push(new PiecesFrame(base64Parts(value)));
     else if (value instanceof Uint8Array) this.piece += `<value><base64>${base64Of(value)}</base64></value>`;
     else if (value instanceof XmlRpcDouble)
       this.piece += `<value><double>${escapeText(value.text)}</double></value>`;
     else if (this.frames.length >= WRITE_DEPTH_MAX) this.add('[nested too deeply]');
-    else if (value instanceof PrebuiltXml) this.frames.push(new PrebuiltFrame(value));
+    else if (value instanceof PrebuiltXml) this.frames.push(new PiecesFrame(value.pieces()));
     else if (Array.isArray(value)) this.enter('<value><array><data>', new ArrayFrame(value));
     else if (value instanceof Map) this.enter('<value><struct>', new StructFrame(value));
     else this.add('[not a value of XML-RPC]');
@@ -261,25 +261,11 @@ class StructFrame implements Frame {
   }
 }
 
-class TextFrame implements Frame {
-  private readonly parts: Iterator<string, void>;
-
-  constructor(text: string) {
-    this.parts = partsOfText(text);
-  }
-
-  step(output: Output): boolean {
-    const part = this.parts.next();
-    output.piece += part.done === true ? '</string></value>' : escapeText(part.value);
-    return part.done !== true;
-  }
-}
-
-class PrebuiltFrame implements Frame {
+class PiecesFrame implements Frame {
   private readonly pieces: Iterator<string | Uint8Array>;
 
-  constructor(xml: PrebuiltXml) {
-    this.pieces = xml.pieces()[Symbol.iterator]();
+  constructor(pieces: Iterable<string | Uint8Array>) {
+    this.pieces = pieces[Symbol.iterator]();
   }
 
   step(output: Output): boolean {
@@ -314,6 +300,12 @@ function bigintXml(value: bigint): string {
   if (value >= INT_MIN && value <= INT_MAX) return `<value><int>${value}</int></value>`;
   const type = value >= LONG_MIN && value <= LONG_MAX ? 'i8' : 'string';
   return `<value><${type}>${value}</${type}></value>`;
+}
+
+function* textParts(text: string): Generator<string, void, undefined> {
+  yield '<value><string>';
+  for (const part of partsOfText(text)) yield escapeText(part);
+  yield '</string></value>';
 }
 
 function* base64Parts(bytes: Uint8Array): Generator<string, void, undefined> {
