@@ -9,13 +9,7 @@ export {
 } from './client.js';
 export { decodeBody } from './encoding.js';
 export { carriedByXml, escapeText, indexOfForbidden } from '../xml/text.js';
-export {
-  CALL_LIMITS,
-  parseMethodCall,
-  parseMethodResponse,
-  type MethodCall,
-  type MethodResponse,
-} from './parser.js';
+export { CALL_LIMITS, parseMethodCall, parseMethodResponse } from './parser.js';
 export {
   handleXmlRpc,
   type CallContext,
@@ -41,7 +35,5 @@ export {
   XmlRpcFault,
   XmlRpcParseError,
   type ParsedValue,
-  type ParseFaultCode,
-  type XmlRpcStruct,
   type XmlRpcValue,
 } from './types.js';

@@ -27,7 +27,7 @@ export interface MethodCall {
 }
 
 /** A response as it was read: a value or a fault. */
-export type MethodResponse = { readonly value: ParsedValue } | { readonly fault: XmlRpcFault };
+type MethodResponse = { readonly value: ParsedValue } | { readonly fault: XmlRpcFault };
 
 /**
  * Reads a `<methodCall>`.

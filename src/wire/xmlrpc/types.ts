@@ -97,7 +97,7 @@ export class XmlRpcFault extends Error {
 }
 
 /** The fault codes that reading a document can produce. */
-export type ParseFaultCode =
+type ParseFaultCode =
   | typeof FAULT_CODES.NOT_WELL_FORMED
   | typeof FAULT_CODES.UNSUPPORTED_ENCODING
   | typeof FAULT_CODES.INVALID_REQUEST;
