@@ -252,6 +252,7 @@ export const ADVICE_CASES: readonly AdviceCase[] = [
   },
   {
     title: 'the undo of an import',
+    source: '`; to undo, run: ${line}`',
     before: 'surfstore kv set "$NAMED" import/k old; echo k: new >app.yaml',
     typed: 'surfstore kv import "$NAMED" app.yaml --format yaml --prefix import/',
     status: 0,
