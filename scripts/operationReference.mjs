@@ -27,7 +27,8 @@ Any server answers these calls, and their reads are linearizable. There are four
 - **TypeScript:** \`await client.call('getVersions', { of: 'keys', name: 'color' })\`.
 - **Python:** \`client.call("getVersions", {"of": "keys", "name": "color"})\`.
 
-Each call also takes \`timeout_ms\` (default 10,000), and refuses members that it does not know. A call with \`request\`
+Each call also takes \`timeout_ms\` (default 10,000), and refuses members that it does not know. The clients set \`timeout_ms\` from
+their own deadline, and give each write its \`request\`; in TypeScript, you may give your own. A call with \`request\`
 [takes effect once](key-value.md#writes-that-take-effect-once), and the others are safe to repeat. The pages on
 [revisions](revisions.md), [the history](history.md#the-calls) and [tokens](security.md#the-calls-on-tokens) explain the
 members. [The permission](security.md#access) may be limited to prefixes where the table says so.`;

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable
 from ._addresses import Location, resolve
 from ._connection import Connection
 from ._driver import blocking, run
-from ._entries import Json
+from ._entries import Json, encode_step
 from ._files import Files
 from ._keeper import Keepers
 from ._keys import Keys
@@ -78,11 +78,15 @@ class Client:
         """Makes any call of docs/reference/calls.md, and returns its result. A write takes effect once."""
         if operation not in OPERATIONS:
             raise ValueError(f"there is no call {operation!r}; the calls are {', '.join(OPERATIONS)}")
+        if not isinstance(argument, dict):
+            raise TypeError(f"the argument must be a dict, not {type(argument).__name__}")
+        if "request" in argument or "timeout_ms" in argument:
+            raise ValueError("the client sets request and timeout_ms itself; to limit a call, give timeout")
         path, is_write = OPERATIONS[operation]
         if not is_write:
             return await self._connection.call(path, argument, timeout)
-        if "request" in argument:
-            raise ValueError("the client gives each write its request id; omit the member request")
+        if isinstance(argument.get("steps"), list):
+            argument = {**argument, "steps": [encode_step(step) for step in argument["steps"]]}
         return await self._connection.write(path, argument, timeout, note)
 
     def lease(

@@ -207,10 +207,10 @@ class Connection:
     ) -> bytes | Error:
         """A failure that another server, or a later attempt, may not have is a DeadlineError."""
         servers, left = self._servers, max(deadline.end - time.monotonic(), 0.001)
-        seconds, wait = min(patience, left), 0
+        seconds, wait = min(patience, left), 0.0
         if isinstance(content, dict):
             text = _encode_json({**content, "timeout_ms": max(1, int(seconds * 700))})
-            wait = content.get("wait_ms", 0) / 1000
+            wait = (content.get("wait_ms") or 0) / 1000
             # This error handler writes the lone surrogates of a binary name as escapes of JSON.
             content = text.encode("utf-8", "backslashreplace")
             headers += "Content-Type: application/json\r\n"

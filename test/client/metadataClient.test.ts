@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import {
+  connect,
   isCompacted,
   isCursorRefused,
   isUnsupported,
@@ -252,6 +253,13 @@ describe('the client for records, feeds and transactions', () => {
       await start([[granted, fault('timedOut'), fault('timedOut'), ended]]);
       await once((await client.lease(3_000)).signal, 'abort');
       expect(sent('timeout_ms').slice(1)).to.deep.equal([2_700, 5_400, 8_100]);
+    });
+
+    it('does so for a single renewal through call, as the command makes it', async () => {
+      await start([[fault('timedOut'), fault('timedOut'), granted]]);
+      const other = connect({ servers: cluster.servers });
+      await other.call('renewLease', { id: '7' }).finally(() => other.close());
+      expect(sent('timeout_ms')).to.deep.equal([2_700, 5_400, 8_100]);
     });
 
     it('is renewed over a new connection after the idle ones were dropped without notice', async () => {

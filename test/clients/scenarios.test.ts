@@ -66,6 +66,11 @@ const scenarios: Record<string, (a: Remote, b: Remote, p: string) => Promise<voi
     const { keys } = await b.call<{ keys: object[] }>('call', ['getRecords', { keys: [p] }]);
     expect(keys[0]).to.include({ name: p, revision, value: 1 });
     expect(await a.failure('call', ['getrecord', {}])).to.equal('usage');
+    expect(await a.failure('call', ['getRecords', []])).to.equal('usage');
+    expect(await a.failure('call', ['getRecords', { timeout_ms: 1 }])).to.equal('usage');
+    expect(await a.call('call', ['getChanges', { of: 'keys', name: p, wait_ms: null }])).to.include({
+      more: false,
+    });
   },
 
   async 'conditions hold, and update keeps the time to live'(a, b, p) {

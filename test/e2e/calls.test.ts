@@ -44,13 +44,20 @@ describe('call and cluster of connect()', () => {
   });
 
   it('names what is wrong with a call', async () => {
-    expect(await failureOf(client.call('getversion', {}))).to.include('the calls are getRecords, ');
+    expect(await failureOf(client.call('getversion', {}))).to.include(
+      'no call "getversion"; the calls are getRecords, ',
+    );
     expect(await failureOf(client.call('getVersions', 'color'))).to.include('such as {"of": "files"');
     expect(await failureOf(client.call('getVersions', { of: 'key', name: 'a' }))).to.include(
       'of must be "files" or "keys"',
     );
-    expect(await failureOf(client.call('getLeases', { limt: 1 }))).to.include(
-      'its members are id, after, limit',
+    for (const member of ['limt', 'timeout_ms', 'wait_ms', 'request'])
+      expect(await failureOf(client.call('getLeases', { [member]: 1 }))).to.include(`"${member}"`);
+    expect(await failureOf(client.call('keepHistory', { files_for_ms: Infinity }))).to.include(
+      'cannot be Infinity',
+    );
+    expect(await failureOf(client.call('getActivity', { of: 'keys', since: new Date(NaN) }))).to.include(
+      'cannot be Invalid Date',
     );
   });
 

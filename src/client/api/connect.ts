@@ -8,14 +8,15 @@ import {
   type OperationName,
   OPERATIONS,
   type ResultOf,
+  memberNamesOf,
 } from '../../protocol/operations/operations.js';
 import { type Step, type TransactionOutcome, type NameSpace, NOUNS } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../protocol/treeNames.js';
 import { NOT_REVERTIBLE, requestFor, REVERT_FLAGS, type RevertFlags } from '../../revert/request.js';
 import { collectRevert, type RevertResult } from '../../revert/result.js';
 import { messageOf } from '../../util/errors.js';
+import { requireKnownOptions } from '../cluster/optionNames.js';
 import type { ConnectOptions, ClusterLocation } from '../cluster/options.js';
-import { described } from '../cluster/values.js';
 import { disposable } from './cancellation.js';
 import { ClientBlocks } from './clientBlocks.js';
 import { Cluster } from './cluster.js';
@@ -117,13 +118,15 @@ export class Client<Extra extends object = object> {
   ): Promise<ResultOf<Name>> {
     if (!Object.hasOwn(OPERATIONS, operation))
       throw new TypeError(
-        `there is no call ${described(operation)}; the calls are ${Object.keys(OPERATIONS).join(', ')}`,
+        `there is no call ${JSON.stringify(operation)}; the calls are ${Object.keys(OPERATIONS).join(', ')}`,
       );
-    return this.records.call(
-      operation,
-      requireObject(argument, OPERATIONS[operation].example),
-      requireOptions(options),
-    );
+    const declared = OPERATIONS[operation];
+    requireKnownOptions(requireObject(argument, declared.example), memberNamesOf(declared));
+    // JSON would send such a value as null, which counts as omitted.
+    for (const [name, value] of Object.entries<unknown>(argument))
+      if ((typeof value === 'number' || isDate(value)) && !Number.isFinite(Number(value)))
+        throw new TypeError(`${name} cannot be ${String(value)}`);
+    return this.records.call(operation, argument, requireOptions(options));
   }
 
   /** Applies up to 10,000 steps under one revision, or none of them if the condition of a step fails. */

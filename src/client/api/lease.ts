@@ -5,7 +5,7 @@ import { performance } from '../../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound } from '../cluster/errors.js';
 import { type Held, KeepAlive, USABLE_SHARE } from './keepAlive.js';
-import { forRenewal, type OperationOptions } from '../cluster/operation.js';
+import type { OperationOptions } from '../cluster/operation.js';
 import { requireOptions } from './strictOptions.js';
 import type { WithMembers } from './withMembers.js';
 
@@ -58,7 +58,7 @@ export function batchedRenewals(
       bytesOf: () => 0,
     },
     async (ids) => {
-      const ended = new Set((await send(ids, forRenewal({ deadlineMs: BATCH_MS }))).ended);
+      const ended = new Set((await send(ids, { deadlineMs: BATCH_MS })).ended);
       return ids.map((id) => !ended.has(id));
     },
   );

@@ -22,7 +22,7 @@ import type {
 import type { Connection } from '../cluster/connection.js';
 import { ClientError } from '../cluster/errors.js';
 import { type RecordCall, transactionCall } from '../cluster/jsonCalls.js';
-import type { OperationOptions } from '../cluster/operation.js';
+import { forRenewal, type OperationOptions } from '../cluster/operation.js';
 import { described, isPlainObject, jsonOf } from '../cluster/values.js';
 import { cancellable } from './cancellation.js';
 import { batchesOf, followPages, POLL_MS, type WatchBatch } from './feed.js';
@@ -49,21 +49,23 @@ export class RecordCalls {
     const { path, effect, isStrict }: Operation = OPERATIONS[name];
     const {
       request,
-      wait_ms: waitMs = 0,
+      wait_ms: wait,
       ...others
     }: Pick<RecordCall, 'request'> & { wait_ms?: number } = argument;
+    const waitMs = wait ?? 0;
     if (!Number.isInteger(waitMs) || waitMs < 0)
       throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
     const members = isStrict ? jsonOf(others, 'query').slice(1, -1) : membersOf(others);
     const call = { path, members, request };
     const caller = this.connection.records;
     let answer;
-    if (waitMs > 0) answer = caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options);
+    if (effect === 'read' && waitMs > 0)
+      answer = caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options);
     else if (effect === 'read') answer = caller.read(call, options);
     // A null id would be sent as none, and a retry could then be applied twice.
     else if (effect === 'write' && (request ?? undefined) === undefined)
       answer = caller.write((id) => ({ path, members, request: id }), options);
-    else answer = caller.writeNamed(call, options);
+    else answer = caller.writeNamed(call, name.startsWith('renewLease') ? forRenewal(options) : options);
     return answer as Promise<ResultOf<Name>>;
   }
 

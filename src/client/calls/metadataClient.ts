@@ -34,7 +34,7 @@ import { RecordCalls, requireObject, watchRecords } from '../api/recordCalls.js'
 import { makeMethodsStrict } from '../api/strictMethods.js';
 import { Connection } from '../cluster/connection.js';
 import { CONNECTION, FOR_LOCK, RECORDS } from '../cluster/internals.js';
-import { forRenewal, type OperationOptions } from '../cluster/operation.js';
+import type { OperationOptions } from '../cluster/operation.js';
 import type { ClientSettings, ClusterLocation, SurfStoreClientOptions } from '../cluster/options.js';
 
 /** The options of a {@link MetadataClient} with the complete list of servers. */
@@ -276,7 +276,7 @@ export class MetadataClient {
 
   /** Restarts the time to live of a lease; see {@link isLeaseNotFound}. */
   async renewLease(id: string, options: OperationOptions = {}): Promise<GrantedLease> {
-    return this[RECORDS].call('renewLease', { id }, forRenewal(options));
+    return this[RECORDS].call('renewLease', { id }, options);
   }
 
   /**

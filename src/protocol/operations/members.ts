@@ -104,18 +104,21 @@ export function unchecked<Given>(schema: object): Member<Given, unknown> {
 }
 
 /** Null counts as omitted. */
-export function optional<Given, Checked, const Default = undefined>(
-  { schema, check }: Member<Given, Checked>,
-  byDefault?: Default,
-): Optional<Given, Checked | NoInfer<Default>> {
+export function optional<Given, Checked>(
+  member: Member<Given, Checked>,
+): Optional<Given, Checked | undefined>;
+export function optional<Given, Checked>(
+  member: Member<Given, Checked>,
+  byDefault: Checked,
+): Optional<Given, Checked>;
+export function optional({ schema, check }: Member, byDefault?: unknown): Optional<unknown, unknown> {
   return {
     schema: {
       ...schema,
       ...('type' in schema && !('enum' in schema) && { nullable: true }),
       default: byDefault,
     },
-    check: (given, name) =>
-      given === undefined || given === null ? (byDefault as Default) : check(given, name),
+    check: (given, name) => (given === undefined || given === null ? byDefault : check(given, name)),
     isOptional: true,
   };
 }

@@ -351,7 +351,8 @@ type GivenMembers<All> = { readonly [Name in Exclude<keyof All, OptionalIn<All>>
 };
 
 /** The argument of a [call](../../../docs/reference/calls.md). */
-export type ArgumentOf<Name extends OperationName> = GivenMembers<Declared[Name]['members']>;
+export type ArgumentOf<Name extends OperationName> = GivenMembers<Declared[Name]['members']> &
+  (Declared[Name]['effect'] extends 'write' ? { readonly request?: string | undefined } : unknown);
 
 /** The result of a [call](../../../docs/reference/calls.md). */
 export type ResultOf<Name extends OperationName> = NonNullable<Declared[Name]['result']['type']>;
