@@ -34,7 +34,7 @@ const MODULES: readonly CommandModule[] = [
   from('files, get, update, version', () => import('./data/clientCommands.js'), (m) => m.fileCommands),
   from('put, cat, rm', () => import('./data/contentCommands.js'), (m) => m.contentCommands),
   from('forget', () => import('./undo/forgetCommand.js'), (m) => m.forgetCommand),
-  from('kv get, kv set, kv put, kv append, kv list, kv delete, kv log, kv export, kv import', () => import('./data/kvCommands.js'), (m) => m.kvCommands),
+  from('kv', () => import('./data/kvCommands.js'), (m) => m.kvCommands),
   from('kv log', () => import('./undo/logCommand.js'), (m) => belowKv((kv) => m.logCommand(kv, 'keys'))),
   from('kv export', () => import('./exchange/exportCommand.js'), (m) => belowKv(m.exportCommand)),
   from('kv import', () => import('./exchange/importCommand.js'), (m) => belowKv(m.importCommand)),
@@ -63,7 +63,7 @@ const MODULES: readonly CommandModule[] = [
 
 /**
  * Declares the command that these words begin with, and loads no other command's code. If they name none, it declares
- * all commands, which the help and the suggestions need.
+ * all commands, or all subcommands of the first word, which the help and the suggestions need.
  */
 export async function declareCommands(
   program: Command,
@@ -71,4 +71,8 @@ export async function declareCommands(
 ): Promise<void> {
   const named = MODULES.filter(({ names }) => names.includes(first) || names.includes(`${first} ${second}`));
   for (const { load } of named.length > 0 ? named : MODULES) (await load())(program);
+  const subcommands = program.commands.find((command) => command.name() === first)?.commands ?? [];
+  if (named.length === 0 || subcommands.some((command) => command.name() === second)) return;
+  for (const { names, load } of MODULES)
+    if (names.some((name) => name.startsWith(`${first} `))) (await load())(program);
 }
