@@ -1,4 +1,5 @@
 import { render, type JSX } from 'preact';
+import { guardAgainstDoubleClicks } from '../../src/dashboard/doubleClicks.js';
 import { Prose } from '../../src/dashboard/prose.js';
 import { Address } from './model/address.js';
 import { BugPanel, Comparison, isCompared } from './views/bugPanel.js';
@@ -89,6 +90,7 @@ function HealthLine({ world }: { world: Scene }): JSX.Element {
 const root = document.getElementById('page');
 if (root === null) throw new Error('the page has no element with the id "page"');
 render(<Page />, root);
+guardAgainstDoubleClicks();
 document.addEventListener('keydown', (event) => onKey(model, event));
 // A press elsewhere closes “Why?” and the menu. The panels below the menu would move away from under the pointer.
 document.addEventListener('pointerdown', ({ target }) => {

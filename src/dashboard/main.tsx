@@ -6,6 +6,7 @@ import { Charts, Figures } from './charts.js';
 import { DataBrowser } from './data/dataBrowser.js';
 import { LeasesPage } from './data/leasesPage.js';
 import { place, type Place, page } from './data/place.js';
+import { guardAgainstDoubleClicks } from './doubleClicks.js';
 import { FaultButtons, Faults } from './faults.js';
 import { clockTime } from './format.js';
 import { duration } from '../util/format.js';
@@ -144,6 +145,7 @@ if (username === '' && password === '') {
     if (!isLimited.value) follow();
   });
   render(<App />, root);
+  guardAgainstDoubleClicks();
 } else {
   // Remove the token from the page's address, or every relative link would repeat it. The browser remembers the token
   // and keeps sending it.

@@ -158,7 +158,8 @@ describe('the dashboard in a browser', () => {
     });
 
   it('crashes a majority after asking, sees a call wait, and restores all', async () => {
-    await press('Crash a majority');
+    // The second click of a double click confirms nothing, so the question stays.
+    await page.getByRole('button', { name: 'Crash a majority' }).dblclick();
     await press(/Calls will wait$/);
     await reads(/^no majority: /);
     const isUp = await Promise.all(

@@ -123,7 +123,7 @@ describe('the data browser of the dashboard', function () {
     expect(await stored('keys', 'first/a')).to.deep.include({ value: ['dog'] });
   });
 
-  it('lists folders in sorted pages, filters by prefix, and follows changes', async () => {
+  it('lists folders in sorted pages, searches them, and follows changes', async () => {
     const names = Array.from({ length: 102 }, (_, at) => `n${String(at).padStart(3, '0')}`);
     await write(
       ...['sub/x', 'sub/y', ...names.toReversed()].map((name) => ({ file: `many/${name}`, hashlist: [] })),
@@ -146,7 +146,48 @@ describe('the data browser of the dashboard', function () {
     expect((await page.locator('.facts').boundingBox())?.y, 'the details are in view').to.be.within(0, 600);
     await link('many/').click();
     await page.getByRole('searchbox').fill('s');
-    await lists('sub/');
+    await lists('sub/x', 'sub/y');
+  });
+
+  it('finds a key by a part of its name, but only within the prefixes of the token', async () => {
+    await write(...['app-a/svc37/payment-Zebra-timeout', 'app-b/zebra'].map((key) => ({ key, value: 1 })));
+    await open('keys');
+    await page.getByLabel('Search by name').fill('zebra');
+    await lists('app-a/svc37/payment-Zebra-timeout', 'app-b/zebra');
+    await page.getByLabel('Search by name').fill('');
+    const tab = await openAs(LIMITED);
+    await open('keys', tab);
+    await tab.getByLabel('Search by name').fill('ZEBRA');
+    await sees('payment-Zebra-timeout', tab);
+    expect(await tab.locator('.listing tbody th').count()).to.equal(1);
+    await tab.context().close();
+    await write(
+      { key: 'app-a/svc37/payment-Zebra-timeout', delete: true },
+      { key: 'app-b/zebra', delete: true },
+    );
+  });
+
+  it('refuses the prefilled name of a key, and a file name that leaves its folder', async () => {
+    await open('keys?new=shop/');
+    await button('Save').click();
+    await sees('enter a name, such as');
+    await button('Cancel').click();
+    for (const name of ['../up.txt', 'a//b.txt']) {
+      await open('files?new=');
+      await page.getByLabel('Text').check();
+      await field('Name').fill(name);
+      await button('Save').click();
+      await sees('no part of the name may be empty');
+      await button('Cancel').click();
+    }
+  });
+
+  it('no longer names the saved revision after a later write', async () => {
+    await write({ key: 'outdated', value: 'old' });
+    await edit('keys', 'outdated');
+    await save();
+    await write({ key: 'outdated', value: 'later' });
+    await page.getByText('Saved as revision').waitFor({ state: 'detached' });
   });
 
   it('creates a key that expires, refuses bad input, and keeps the time to live in an edit', async () => {
@@ -335,7 +376,8 @@ describe('the data browser of the dashboard', function () {
     await button('Save').click();
     await sees('The outcome is unknown (the server does not answer)');
     expect(await stored('keys', 'unanswered')).to.include({ value: 'new' });
-    await button('Cancel').click();
+    // The second attempt gets the outcome of the first, and no conflict with it.
+    await save();
   });
 
   it('confirms a save that the browser has sent twice', async () => {
@@ -605,6 +647,43 @@ describe('the data browser of the dashboard', function () {
     await open('keys?name=app-a/mixed/a');
     await sees('token editor “revert to');
     expect(await page.locator('main').innerHTML()).not.to.include('<img');
+  });
+
+  it('filters the history by a part of an author or a note, and returns from a plan with Back', async () => {
+    await fetch(`${origin}/transactions`, {
+      method: 'POST',
+      headers: {
+        Authorization: `Bearer ${WRITER}`,
+        'Content-Type': 'application/json',
+        'SurfStore-Note': 'Deploy 42',
+      },
+      body: JSON.stringify({ steps: [{ key: 'noted/a', value: 1 }] }),
+    });
+    await open('cluster');
+    await open('history?filter=noted/');
+    await page.getByLabel('Filter by note').fill('nothing');
+    await sees('The history has no changes here.');
+    await page.getByLabel('Filter by author').fill('token ED');
+    await page.getByLabel('Filter by note').fill('ploy 4');
+    await button(/^Plan a revert: .*noted/)
+      .last()
+      .click();
+    await button('Back to the changes').waitFor();
+    await page.goBack();
+    expect(await page.getByLabel('Filter by note').inputValue()).to.equal('ploy 4');
+  });
+
+  it('restores a key that expires now, and says why a version that expired cannot be restored', async () => {
+    await write({ key: 'expiring', value: 'first', ttl_ms: 600_000 });
+    await write({ key: 'expiring', value: 'second' });
+    await write({ key: 'expiring', value: 'third', ttl_ms: 600_000 });
+    await open('keys?name=expiring');
+    await sees('Cannot be restored: it had a lease or a time to live');
+    await button(/^Restore revision/).click();
+    await sees('Restored revision');
+    expect(await stored('keys', 'expiring'))
+      .to.include({ value: 'second' })
+      .and.not.have.property('ttl_ms');
   });
 
   it('does not remove an ignore rule, although its file is the only name of a burst', async () => {

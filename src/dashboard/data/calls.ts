@@ -48,9 +48,12 @@ export async function readRecord(of: NameSpace, name: string, at?: number): Prom
   return record;
 }
 
+/** The last transaction, if its outcome is unknown. */
+let unconfirmed: { readonly text: string; readonly id: string } | undefined;
+
 /**
- * Every step must have a condition, which makes it safe to try again. The request id is for the browser, which sends a
- * request again by itself if its connection breaks, and would then report a conflict with the first attempt.
+ * Every step must have a condition, which makes it safe to try again. The request id keeps a second attempt, by the user or
+ * by the browser after a broken connection, from reporting a conflict with the first.
  * @throws CallError, UnknownOutcomeError
  */
 export async function transact(
@@ -58,11 +61,17 @@ export async function transact(
   epoch?: number,
   note?: string,
 ): Promise<TransactionOutcome> {
-  const headers = { 'Idempotency-Key': bytesToHex(randomBytes(16)), ...noteHeaders(note) };
+  const text = JSON.stringify([steps, epoch, note]);
+  const id = unconfirmed?.text === text ? unconfirmed.id : bytesToHex(randomBytes(16));
   try {
-    return await postJson('../transactions', { steps, epoch }, headers);
+    const headers = { 'Idempotency-Key': id, ...noteHeaders(note) };
+    const outcome = await postJson<TransactionOutcome>('../transactions', { steps, epoch }, headers);
+    unconfirmed = undefined;
+    return outcome;
   } catch (error) {
-    throw isRefusal(error) ? error : new UnknownOutcomeError(error);
+    if (isRefusal(error)) throw error;
+    unconfirmed = { text, id };
+    throw new UnknownOutcomeError(error);
   }
 }
 

@@ -92,8 +92,6 @@ export async function writeDraft(
   progress: (share: number) => void,
 ): Promise<TransactionOutcome> {
   const { name, revision: ifRevision, format, text, lease, upload } = draft;
-  if (name === '' || (ifRevision === 0 && of === 'files' && name.endsWith('/')))
-    throw new Error('enter a name, such as folder/name');
   if (of === 'keys')
     return transact([
       {

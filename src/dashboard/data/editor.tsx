@@ -30,6 +30,7 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
     setDraft(place, { ...(draftAt(place) ?? draft), isChanged: true, ...changes });
   const save = (revision: number): void =>
     run('Cannot save', async () => {
+      if (isNew) requireNewName(place, name);
       change({ conflict: undefined });
       const outcome = await writeDraft(of, { ...draft, revision }, setProgress).finally(() =>
         setProgress(null),
@@ -41,7 +42,9 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
       // After this read, the page's server has applied the write, and so shows it.
       await readRecord(of, name).catch(() => undefined);
       setDraft(place, undefined);
-      goTo({ of, view: 'name', path: name }, `Saved as revision ${outcome.revision}.`);
+      goTo({ of, view: 'name', path: name }, `Saved as revision ${outcome.revision}.`, {
+        saved: outcome.revision,
+      });
       focusTitle();
     });
   const cancel = (): void => {
@@ -158,6 +161,14 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
       </div>
     </form>
   );
+}
+
+/** A key may have any name, but that of its folder is only the form's default. A file must fit into a synced folder. */
+function requireNewName({ of, path }: Place, name: string): void {
+  if (name === '' || (name.endsWith('/') && (of === 'files' || name === path)))
+    throw new Error('enter a name, such as folder/name');
+  if (of === 'files' && name.split('/').some((part) => ['', '.', '..'].includes(part)))
+    throw new Error('no part of the name may be empty, "." or ".."; enter a name such as folder/name');
 }
 
 /** Puts the draft's file back into an input that was created anew. */

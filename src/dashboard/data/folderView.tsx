@@ -11,6 +11,8 @@ import { hrefOf, type Place } from './place.js';
 
 /** A first listing of more names than this takes long enough to explain. */
 const MANY_NAMES = 50_000;
+/** A search may read every name. */
+const SEARCH_REFRESH_MS = 5_000;
 
 interface Selection {
   readonly href: string;
@@ -29,8 +31,13 @@ export function FolderView({ place }: { readonly place: Place }): JSX.Element {
   const href = hrefOf(place);
   const { filter, pages } = selection.value?.href === href ? selection.value : { filter: '', pages: [] };
   const after = pages.at(-1);
-  const wanted = `folder?${writeQuery({ of, prefix: folder + filter, deleted: String(showsDeleted.value), after })}`;
-  const { value: page, path, atMs, problem } = useLive<FolderPage>(wanted);
+  const wanted = `folder?${writeQuery({ of, prefix: folder, search: filter, deleted: String(showsDeleted.value), after })}`;
+  const {
+    value: page,
+    path,
+    atMs,
+    problem,
+  } = useLive<FolderPage>(wanted, filter === '' ? 0 : SEARCH_REFRESH_MS);
   const turnTo = (others: readonly string[]): void => {
     if (path !== wanted) return;
     selection.value = { href, filter, pages: others };
@@ -41,7 +48,7 @@ export function FolderView({ place }: { readonly place: Place }): JSX.Element {
     <>
       <div class="toolbar">
         <FilterField
-          label="Filter by prefix"
+          label="Search by name"
           value={filter}
           onInput={(text) => (selection.value = { href, filter: text, pages: [] })}
         />
@@ -73,9 +80,12 @@ export function FolderView({ place }: { readonly place: Place }): JSX.Element {
       {page === undefined && problem === undefined && <Loading place={place} />}
       {page?.entries.length === 0 && (
         <p class="empty" role="status">
-          {next !== null && `This page has only deleted ${of}. More pages follow.`}
+          {next !== null &&
+            `This page has ${filter === '' ? `only deleted ${of}` : 'no match'}. More pages follow.`}
           {next === null &&
-            (filter === '' ? `No ${of} here.` : `No ${NOUNS[of]} here begins with this prefix.`)}
+            (filter === ''
+              ? `No ${of} here.`
+              : `No ${NOUNS[of]} here or in a subfolder has this text in its name.`)}
         </p>
       )}
       {page !== undefined && page.entries.length > 0 && (

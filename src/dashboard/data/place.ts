@@ -27,7 +27,9 @@ export interface Deletion {
 export const notice = signal<{
   readonly href: string;
   readonly text: string;
-  readonly deleted: Deletion | undefined;
+  readonly deleted?: Deletion | undefined;
+  /** The revision that the text names, and that a later write outdates. */
+  readonly saved?: number | undefined;
 } | null>(null);
 
 addEventListener('hashchange', () => {
@@ -42,8 +44,12 @@ export function hrefOf({ of, view, path }: Place): string {
 }
 
 /** Goes to a place after a write, and confirms the write there. */
-export function goTo(next: Place, text: string, deleted?: Deletion): void {
-  notice.value = { href: hrefOf(next), text, deleted };
+export function goTo(
+  next: Place,
+  text: string,
+  write?: { readonly deleted?: Deletion; readonly saved?: number },
+): void {
+  notice.value = { href: hrefOf(next), text, ...write };
   location.hash = hrefOf(next);
 }
 

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { writeQuery, stepOnKey, escapedName } from '../../protocol/binaryNames.js';
 import { itemsOf } from '../../protocol/hashLists.js';
 import { type NamedRecord, NOUNS } from '../../protocol/records.js';
@@ -28,6 +28,10 @@ export function RecordView({
 }): JSX.Element {
   const { of, path: name } = place;
   const { value: stored, atMs, problem } = useLive<StoredRecord>(`record?${writeQuery({ of, name })}`);
+  const revision = stored?.record.revision;
+  useEffect(() => {
+    if (revision !== undefined && (notice.value?.saved ?? revision) !== revision) notice.value = null;
+  }, [revision]);
   if (stored === undefined)
     return problem === undefined ? (
       <p class="empty">Loading…</p>
@@ -115,7 +119,7 @@ function Actions({
     goTo(
       { of, view: 'folder', path: folderOf(name) },
       `Deleted ${escapedName(name)}.`,
-      canUndo ? { place, revision: outcome.revision } : undefined,
+      canUndo ? { deleted: { place, revision: outcome.revision } } : undefined,
     );
   };
   const download = async (blocks: readonly string[]): Promise<void> => {

@@ -57,7 +57,15 @@ export async function restoreName({ of, path: name }: Place, to: number, from: n
   const ignore = (): void => undefined;
   const reverter = new Reverter(
     revertStore(revertNote(to)),
-    { of, name, isPrefix: false, deletesNewer: false, isDryRun: false, ...(from > 0 && { from }) },
+    {
+      of,
+      name,
+      isPrefix: false,
+      deletesNewer: false,
+      overwritesExpiring: true,
+      isDryRun: false,
+      ...(from > 0 && { from }),
+    },
     {
       planned: ignore,
       action: ignore,

@@ -89,7 +89,11 @@ export function Versions({ place, record, mayWrite }: Props): JSX.Element | null
               {mayWrite &&
                 !version.isDeleted &&
                 version.revision !== current &&
-                button(version === lastLive ? 'Undelete' : 'Restore', version, restore)}
+                (version.isExpiring === true ? (
+                  <span class="muted">Cannot be restored: it had a lease or a time to live</span>
+                ) : (
+                  button(version === lastLive ? 'Undelete' : 'Restore', version, restore)
+                ))}
             </td>
           </tr>
         ))}

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import { type Activity, type Burst, BURSTS, BURSTS_MAX } from '../../protocol/activity.js';
 import { linesOf, lineText, newestLines } from '../../protocol/activityLines.js';
 import { writeQuery } from '../../protocol/binaryNames.js';
@@ -21,13 +21,24 @@ const REFRESH_MS = 2_000;
 /** The recent changes of files and keys. Choosing one replaces the list with the plan of its revert. */
 export function HistoryPage({ initialFilter }: { readonly initialFilter: string }): JSX.Element {
   const [prefix, setPrefix] = useState(initialFilter);
-  const [filter, setFilter] = useState({ by: '', by_note: '' });
+  const [filter, setFilter] = useState({ author: '', note: '' });
   const [target, setTarget] = useState<Target | null>(null);
-  const show = (next: Target | null): void => {
+  const turnTo = (next: Target | null): void => {
     setTarget(next);
     scrollTo(0, 0);
     focusTitle();
   };
+  // A plan has an entry in the browser's history, so that Back returns to the list.
+  const show = (next: Target | null): void => {
+    if (next === null) return history.back();
+    if (target === null) history.pushState(null, '');
+    turnTo(next);
+  };
+  useEffect(() => {
+    const showList = (): void => turnTo(null);
+    addEventListener('popstate', showList);
+    return () => removeEventListener('popstate', showList);
+  }, []);
   return (
     <section class="card data" aria-labelledby="data-title">
       <h2 id="data-title" class="crumbs" tabIndex={-1}>
@@ -40,13 +51,13 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
             <FilterField label="Filter by prefix" value={prefix} onInput={setPrefix} />
             <FilterField
               label="Filter by author"
-              value={filter.by}
-              onInput={(by) => setFilter({ ...filter, by })}
+              value={filter.author}
+              onInput={(author) => setFilter({ ...filter, author })}
             />
             <FilterField
               label="Filter by note"
-              value={filter.by_note}
-              onInput={(note) => setFilter({ ...filter, by_note: note })}
+              value={filter.note}
+              onInput={(note) => setFilter({ ...filter, note })}
             />
           </div>
           <Changes prefix={prefix} filter={filter} show={show} />
@@ -64,11 +75,11 @@ function Changes({
   show,
 }: {
   readonly prefix: string;
-  readonly filter: Readonly<Record<'by' | 'by_note', string>>;
+  readonly filter: Readonly<Record<'author' | 'note', string>>;
   readonly show: (target: Target) => void;
 }): JSX.Element {
   const [limit, setLimit] = useState(BURSTS);
-  const query = { prefix, by: filter.by.trim() || undefined, by_note: filter.by_note.trim() || undefined };
+  const query = { prefix, author: filter.author.trim(), note: filter.note.trim() };
   // A row may join many bursts, and must not lack the first of them.
   const pathOf = (of: NameSpace): string =>
     `activity?${writeQuery({ of, ...query, limit: String(BURSTS_MAX) })}`;

@@ -1,9 +1,11 @@
 import { type Principal, isAtLeast } from '../../config/tokensFile.js';
 import { optional, checkWord } from '../../protocol/argumentChecks.js';
+import { type Attribution, authorText } from '../../protocol/authors.js';
 import { readQuery } from '../../protocol/binaryNames.js';
 import { checkMembers } from '../../protocol/operations/members.js';
 import { OPERATIONS } from '../../protocol/operations/operations.js';
 import type { NameSpace } from '../../protocol/records.js';
+import { foldedName } from '../../protocol/treeNames.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { sendLongJson, answerError } from '../api/http/jsonCall.js';
 import type { BrowseService } from '../service/browseService.js';
@@ -30,19 +32,7 @@ export class DataRoutes {
           context,
         ),
     ],
-    [
-      'activity',
-      (query, context) =>
-        this.service.activity(
-          activityQueryOf(
-            checkMembers(OPERATIONS.getActivity.members, {
-              ...Object.fromEntries(query),
-              limit: optional(query.get('limit'), Number),
-            }),
-          ),
-          context,
-        ),
-    ],
+    ['activity', (query, context) => this.activity(query, context)],
     ['leases', (query, context) => this.service.leases(query.get('filter') ?? '', context)],
     ['blocks', (query, context) => this.service.blocks(query.get('name') ?? '', context)],
     [
@@ -71,10 +61,25 @@ export class DataRoutes {
     }
   }
 
+  /** The page's filters match any part of what its table shows as the author and the note. */
+  private activity(query: ReadonlyMap<string, string>, context: RequestContext): Promise<object> {
+    const given = { ...Object.fromEntries(query), limit: optional(query.get('limit'), Number) };
+    const wantedAuthor = foldedName(query.get('author') ?? '');
+    const wantedNote = foldedName(query.get('note') ?? '');
+    const isShown = ({ author, note = '' }: Attribution): boolean =>
+      foldedName(authorText(author)).includes(wantedAuthor) && foldedName(note).includes(wantedNote);
+    const asked = activityQueryOf(checkMembers(OPERATIONS.getActivity.members, given));
+    return this.service.activity(
+      wantedAuthor + wantedNote === '' ? asked : { ...asked, matches: isShown },
+      context,
+    );
+  }
+
   private folder(query: ReadonlyMap<string, string>, context: RequestContext): Promise<FolderPage> {
     const asked = {
       prefix: query.get('prefix') ?? '',
       after: query.get('after'),
+      search: query.get('search') ?? '',
       showsDeleted: query.get('deleted') === 'true',
     };
     return this.service.folder(spaceIn(query), asked, context);

@@ -20,6 +20,8 @@ export interface ActivityQuery extends AuthorFilter {
   /** Only the bursts that end after this moment. */
   readonly since: Moment | undefined;
   readonly limit: number;
+  /** Replaces the filter. */
+  readonly matches?: (change: Attribution) => boolean;
 }
 
 /** A change, with the adjacent changes of the same name. */
@@ -52,7 +54,7 @@ export class BurstFinder {
     private readonly dateOf: (revision: number) => number | undefined,
     private readonly prefixes: readonly string[] = [query.prefix],
   ) {
-    this.matches = matcherOf(query);
+    this.matches = query.matches ?? matcherOf(query);
     this.siblings = new SiblingCheck(query.prefix);
   }
 

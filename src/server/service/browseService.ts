@@ -31,7 +31,7 @@ import type {
   LeaseOverview,
 } from './browseTypes.js';
 import type { RequestContext } from './context.js';
-import { listFolder } from './folders.js';
+import { listFolder, searchFolder } from './folders.js';
 import { leaseOverview } from './leaseOverview.js';
 import { readablePrefixes, requireName } from './permissions.js';
 
@@ -64,10 +64,15 @@ export class BrowseService {
     return this.parts.state.requireContents();
   }
 
-  /** @param query `after` is the `next` of the previous page */
+  /** @param query `after` is the `next` of the previous page; an empty `search` lists the folder */
   async folder(
     of: NameSpace,
-    query: { readonly prefix: string; readonly after: string | undefined; readonly showsDeleted: boolean },
+    query: {
+      readonly prefix: string;
+      readonly after: string | undefined;
+      readonly showsDeleted: boolean;
+      readonly search: string;
+    },
     context: RequestContext,
   ): Promise<FolderPage> {
     const prefixes = readablePrefixes(context, of, query.prefix);
@@ -84,14 +89,18 @@ export class BrowseService {
           addsDeleted ? removedKeys(state).within(prefixes, last, true) : [].values(),
         ),
     };
-    const { names, next } = listFolder(readable, {
-      ...query,
-      // The removed names include those whose changes are compacted, but not yet freed.
-      isHidden: (name) =>
-        addsDeleted
-          ? keys.recordOf(name) === undefined && lastChangeOf(state, 'keys', name) === undefined
-          : hidesDeleted && files.recordOf(name)?.deletion !== undefined,
-    });
+    // The removed names include those whose changes are compacted, but not yet freed.
+    const isHidden = (name: string): boolean =>
+      addsDeleted
+        ? keys.recordOf(name) === undefined && lastChangeOf(state, 'keys', name) === undefined
+        : hidesDeleted && files.recordOf(name)?.deletion !== undefined;
+    const folder = { ...query, isHidden };
+    const { names, next } =
+      query.search === ''
+        ? listFolder(readable, folder)
+        : await buildAnswer(context.caller, () =>
+            state.reading(searchFolder(readable, folder, query.search)),
+          );
     return { entries: await inSlices(this.state.reading(this.entries(of, names))), next };
   }
 
@@ -155,6 +164,7 @@ export class BrowseService {
       ...attributionOf(record),
       summary: summaryOf(record),
       isDeleted: 'hashlist' in record ? isTombstone(record.hashlist) : 'removed' in record,
+      ...(('lease' in record || 'ttl_ms' in record) && { isExpiring: true as const }),
     }));
     return { isKept: true, versions, more: page.more };
   }

@@ -41,6 +41,8 @@ export interface VersionEntry extends Attribution {
   readonly time?: string;
   readonly summary: string;
   readonly isDeleted: boolean;
+  /** The version had a lease or a time to live, so it cannot be restored. */
+  readonly isExpiring?: true;
 }
 
 /** One page of the versions of a file or key, newest first. */

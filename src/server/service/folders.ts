@@ -1,8 +1,12 @@
+import { foldedName } from '../../protocol/treeNames.js';
+import type { Sliced } from '../../util/slices/sliced.js';
 import type { SortedKeys } from '../stateMachine/sortedKeys.js';
 
 export const PAGE_ENTRIES = 100;
 /** A page also ends after this many hidden names, which bounds its work. It may then be empty. */
 export const HIDDEN_MAX = 10_000;
+/** A page of a search ends after this many characters of names, and pauses after each slice of them. */
+export const SEARCHED_CHARS = { page: 200_000_000, slice: 100_000 };
 /** Appended to a folder's name, this gives a position behind the folder's contents. */
 const LAST_CHARACTER = '\u{10ffff}';
 
@@ -46,4 +50,32 @@ export function listFolder(sorted: Pick<SortedKeys, 'after'>, query: FolderQuery
     }
   }
   return { names, next: null };
+}
+
+/** One page of the names below a folder, at any depth, whose rest contains the text in any letter case. */
+export function* searchFolder(
+  sorted: Pick<SortedKeys, 'after'>,
+  { prefix, after, isHidden }: FolderQuery,
+  text: string,
+): Sliced<FolderNames> {
+  const wanted = foldedName(text);
+  const names: { name: string; isFolder: false }[] = [];
+  let position = after === undefined ? undefined : prefix + after;
+  const page = (): FolderNames => ({ names, next: position?.slice(prefix.length) ?? null });
+  for (let pageChars = 0; pageChars < SEARCHED_CHARS.page; pageChars += SEARCHED_CHARS.slice) {
+    // The names may change during a pause, so each slice finds its position again.
+    const remaining = sorted.after(prefix, position);
+    for (let chars = 0; chars < SEARCHED_CHARS.slice;) {
+      const { done, value: name } = remaining.next();
+      if (done === true) return { names, next: null };
+      if (foldedName(name.slice(prefix.length)).includes(wanted) && !isHidden(name)) {
+        if (names.length === PAGE_ENTRIES) return page();
+        names.push({ name, isFolder: false });
+      }
+      position = name;
+      chars += name.length;
+    }
+    yield;
+  }
+  return page();
 }

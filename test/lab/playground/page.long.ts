@@ -201,7 +201,8 @@ describe('the Raft page', function () {
       await page.goBack();
       await isAt(page, 'Step 4 of 6');
       const saving = page.waitForEvent('download');
-      await button(page, 'Save deposed_read.png').click();
+      // The second click must not do the next step.
+      await button(page, 'Save deposed_read.png').dblclick();
       expect((await saving).suggestedFilename()).to.equal('deposed_read.png');
       await addressHas(page, ({ story }) => story?.marks.length === 4);
       await page.reload();

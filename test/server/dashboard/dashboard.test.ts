@@ -187,6 +187,7 @@ describe('dashboard: what is served under /ui/', () => {
     expect(await names()).to.deep.equal(['a/', 'c']);
     expect(await names('&deleted=true')).to.deep.equal(['a/', 'b', 'c']);
     expect(await names('&prefix=a/&after=1')).to.deep.equal(['a/2']);
+    expect([await names('&search=2'), await names('&search=B')]).to.deep.equal([['a/2'], []]);
     expect(service.node.status.core.lastIndex).to.equal(lastIndex);
     await post('/ui/servers/0/crash');
     expect(await names()).to.deep.equal(['a/', 'c']);

@@ -1,7 +1,14 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { HIDDEN_MAX, listFolder, PAGE_ENTRIES } from '../../../src/server/service/folders.js';
+import {
+  HIDDEN_MAX,
+  listFolder,
+  PAGE_ENTRIES,
+  SEARCHED_CHARS,
+  searchFolder,
+} from '../../../src/server/service/folders.js';
 import { SortedKeys } from '../../../src/server/stateMachine/sortedKeys.js';
+import { completed } from '../../../src/util/slices/sliced.js';
 
 function sortedOf(names: readonly string[]): SortedKeys {
   const sorted = new SortedKeys();
@@ -61,5 +68,48 @@ describe('dashboard: folders', () => {
   it('end a page within a long run of hidden names, and lose nothing behind it', () => {
     const sorted = sortedOf([...numbered(HIDDEN_MAX + 5, (number) => `old/${number}~`), 'old/kept', 'a']);
     expect(pagesOf(sorted, '')).to.deep.equal([['a'], ['old/']]);
+  });
+});
+
+describe('dashboard: a search', () => {
+  const isHidden = (name: string) => name.endsWith('~');
+  const search = (sorted: Pick<SortedKeys, 'after'>, text: string, prefix = '', after?: string) =>
+    searchFolder(sorted, { prefix, after, isHidden }, text);
+  const namesIn = ({ names }: { names: readonly { name: string }[] }) => names.map(({ name }) => name);
+
+  it('matches any part of a name below the folder, in any letter case and Unicode form', () => {
+    const sorted = sortedOf(['a/b/Zebra', 'a/zebra~', 'a/horse', 'b/zebra', 'zebra/a', 'a/E\u0301te\u0301']);
+    expect(namesIn(completed(search(sorted, 'zEB')))).to.deep.equal(['a/b/Zebra', 'b/zebra', 'zebra/a']);
+    expect(namesIn(completed(search(sorted, 'zeb', 'a/')))).to.deep.equal(['a/b/Zebra']);
+    expect(namesIn(completed(search(sorted, 'zeb', 'zebra/')))).to.deep.equal([]);
+    expect(namesIn(completed(search(sorted, '\u00e9t\u00e9')))).to.deep.equal(['a/E\u0301te\u0301']);
+  });
+
+  it('gives each match once, in pages', () => {
+    const names = numbered(3 * PAGE_ENTRIES, (number) => `a/${number}`);
+    const first = completed(search(sortedOf(names), '0', 'a/'));
+    const second = completed(search(sortedOf(names), '0', 'a/', first.next ?? undefined));
+    expect([...namesIn(first), ...namesIn(second)]).to.deep.equal(names.slice(0, 2 * PAGE_ENTRIES));
+  });
+
+  it('pauses after each slice, and goes on although names have changed', () => {
+    const names = numbered(SEARCHED_CHARS.slice / 2, (number) => number);
+    const sorted = sortedOf(names);
+    const work = search(sorted, 'zebra');
+    expect(work.next().done).to.equal(false);
+    for (const name of names.slice(0, -1)) sorted.delete(name);
+    sorted.add('last zebra');
+    expect(namesIn(completed(work))).to.deep.equal(['last zebra']);
+  });
+
+  it('ends a page when it has read its limit of characters', () => {
+    const name = 'n'.repeat(SEARCHED_CHARS.slice);
+    let count = 0;
+    function* after() {
+      for (;;) yield name + String((count += 1));
+    }
+    const { names, next } = completed(search({ after }, 'zebra'));
+    expect([names, count]).to.deep.equal([[], SEARCHED_CHARS.page / SEARCHED_CHARS.slice]);
+    expect(next).to.equal(name + String(count));
   });
 });

@@ -194,7 +194,11 @@ export const otherCalls: Record<string, Request[]> = {
     ]),
   ),
   'GET /ui/folder': prefixes.flatMap((prefix) =>
-    spaces.map((of): Request => [`GET /ui/folder?of=${of}&prefix=${prefix}&deleted=true`]),
+    spaces.flatMap((of) =>
+      ['', 'APP'].map((text): Request => [
+        `GET /ui/folder?of=${of}&prefix=${prefix}&deleted=true&search=${text}`,
+      ]),
+    ),
   ),
   'GET /ui/*': [['GET /ui/']],
   'message list': prefixes.flatMap((prefix) => message('list', { prefix })),
