@@ -1576,7 +1576,7 @@ paths:
                 type: object
                 required: [versions, next]
                 properties:
-                  versions: { $ref: '#/components/schemas/RecordList' }
+                  versions: { type: array, items: { $ref: '#/components/schemas/Record' } }
                   next: { type: integer, nullable: true }
         '400': { $ref: '#/components/responses/BadRequest' }
         '503': { $ref: '#/components/responses/Unavailable' }

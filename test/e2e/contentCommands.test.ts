@@ -6,7 +6,7 @@ import { Cluster, slowElections, stopEverything, temporaryFolder } from '../../l
 import { Connection } from '../../src/client/cluster/connection.js';
 import type { Session } from '../../src/cli/shared/command.js';
 import { FileContents } from '../../src/cli/shared/fileContents.js';
-import { SurfStoreClient } from '../../src/client/index.js';
+import { Client } from '../../src/client/api/connect.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { messageOf } from '../../src/util/errors.js';
@@ -15,14 +15,14 @@ import { runScript, runScriptInProcess } from './shell.js';
 describe('put, cat and rm, with the address of one server as the default cluster', () => {
   let cluster: Cluster;
   let folder: string;
-  let session: Session<SurfStoreClient>;
+  let session: Session;
 
   before(async () => {
     ({ cluster } = await Cluster.startWithLeader(3, { flags: slowElections, inProcess: true }));
     folder = temporaryFolder();
     const config = readClusterFile(cluster.configFile);
     const connection = new Connection({ servers: config.servers });
-    session = { cluster: config, connection, client: new SurfStoreClient(connection) };
+    session = { cluster: config, connection, client: new Client(connection) };
   });
   after(async () => {
     session.client.close();
@@ -130,14 +130,14 @@ describe('put, cat and rm, with the address of one server as the default cluster
 
   it('write the next version if another client writes during the upload', async () => {
     async function* blocks() {
-      await session.client.updateFile('raced', 1, ['other']);
+      await session.client.fileMap.updateFile('raced', 1, ['other']);
       yield Buffer.from('mine');
     }
     expect(await withContents((contents) => contents.write('raced', blocks()))).to.equal(2);
   });
 
   it('report a missing block', async () => {
-    await session.client.updateFile('lost', 1, [keyOf(Buffer.from('never stored'))]);
+    await session.client.fileMap.updateFile('lost', 1, [keyOf(Buffer.from('never stored'))]);
     const { status, stderr } = await run('surfstore cat lost; code=$?; surfstore rm lost; exit $code');
     expect(status).to.equal(1);
     expect(stderr).to.match(/block \w{64} of "lost" is missing, so the output is incomplete/);
@@ -151,6 +151,6 @@ describe('put, cat and rm, with the address of one server as the default cluster
     }
     const error = await withContents((contents) => contents.write('collected', blocks())).catch(messageOf);
     expect(error).to.include('blocks gc removed blocks during the upload');
-    expect((await session.client.getFileInfoMap()).has('collected')).to.equal(false);
+    expect((await session.client.fileMap.getFileInfoMap()).has('collected')).to.equal(false);
   });
 });

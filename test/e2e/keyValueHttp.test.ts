@@ -423,7 +423,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', (
     ).to.equal(200);
     await cluster.crash(follower);
     expect((await api.ask(cluster.port(follower), 'GET', '/readyz')).status).to.equal(503);
-    expect(api.operations).to.have.lengthOf(45);
+    expect(api.operations).to.have.lengthOf(48);
   });
 
   it('a client that disconnects releases its slot', async () => {
