@@ -30,9 +30,9 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
   };
   // A plan has an entry in the browser's history, so that Back returns to the list.
   const show = (next: Target | null): void => {
-    if (next === null) return history.back();
     if (target === null) history.pushState(null, '');
-    turnTo(next);
+    if (next === null) history.back();
+    else turnTo(next);
   };
   useEffect(() => {
     const showList = (): void => turnTo(null);
