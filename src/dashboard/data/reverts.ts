@@ -62,9 +62,9 @@ export async function restoreName({ of, path: name }: Place, to: number, from: n
       name,
       isPrefix: false,
       deletesNewer: false,
-      overwritesExpiring: true,
       isDryRun: false,
-      ...(from > 0 && { from }),
+      // Only a revision that the user has seen may be replaced although it expires: another one may be a lock.
+      ...(from > 0 && { from, overwritesExpiring: true }),
     },
     {
       planned: ignore,
