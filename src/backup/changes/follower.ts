@@ -252,13 +252,18 @@ class Follower {
     markReplaced(pending, records, through);
     const absent = [...new Set(done.flatMap((version) => version.absent))];
     const end = { through, ...completeMoments(pending, through), timeline };
+    // The warning comes first, because a follower that is restarted does not look at recorded versions again.
+    this.warnOfAbsent(done);
     await to.append([...records, ...timestamps, ...(absent.length > 0 ? [{ absent }] : [])], end);
     this.confirmedAt = performance.now();
     if (to.header.base !== undefined && !this.isBaseCutOff)
       this.last = lastMomentOf([{ bases: [to.header.base], end }]);
     for (const version of done) fetcher.versions.delete(version);
     fetcher.add(added);
-    const names = done.filter(lacksContents).map(({ name }) => name);
+  }
+
+  private warnOfAbsent(versions: readonly PendingVersion[]): void {
+    const names = versions.filter(lacksContents).map(({ name }) => name);
     if (names.length === 0 || performance.now() - this.warnedOfAbsentAt < WARN_EVERY_MS) return;
     this.warnedOfAbsentAt = performance.now();
     this.options.warn(absentWarning(`blocks of ${namesText(names)}`));
