@@ -374,8 +374,10 @@ export const scenarios = {
   },
   'overload-cases': {
     about: 'particular overloads of lists, downloads and writes',
-    run: { faults: ['listed-snapshot', 'starved-forwarding', 'long-lists', 'write-burst'] },
-    seconds: 30,
+    run: {
+      faults: ['listed-snapshot', 'starved-forwarding', 'half-empty-pages', 'long-lists', 'write-burst'],
+    },
+    seconds: 50,
   },
   'overload-sweep': {
     about: 'a burst of each write in each size, and of every other operation',

@@ -49,6 +49,16 @@ export const overloadCases = {
     await overload.finish();
   }),
 
+  /** Each of these values leaves half a page of the heap unused, and after a large removal many of them are retained. */
+  'half-empty-pages': overloadCase({ heap: 128 }, async (overload) => {
+    await overload.client.keepHistory({ keys_bytes: 4 * MIB });
+    await overload.begin();
+    for (const bytes of [8_000_000, 1])
+      assert.deepEqual(await overload.run(round(PUT, 1, bytes)), { answered: 1 });
+    for (let time = 0; time < 2; time += 1) await overload.run(round(PUT, 480, 130_560, { at: 'all' }));
+    await overload.finish();
+  }),
+
   /** A full store stays within the memory of the smallest row of the table of sizes. */
   'long-lists': overloadCase({ heap: 320, memory: 512 }, async (overload) => {
     const { client, store } = overload;

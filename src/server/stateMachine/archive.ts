@@ -1,6 +1,6 @@
 import type { Change } from './change.js';
 import { ArchiveTree, type Gap } from './archiveTree.js';
-import { estimatePadding } from './footprint.js';
+import { paddingOfChange } from './footprint.js';
 import { HistoryAuthors } from './historyAuthors.js';
 import type { DateMark } from './historyDates.js';
 import { SortedKeys } from './sortedKeys.js';
@@ -122,7 +122,7 @@ export class Archive<Stored> {
     if (!isPermanent) this.removedNames.add(name);
     else if (change.earlier?.isPermanent === false) this.removedNames.delete(name);
     this.size += 1;
-    this.paddingBytes += estimatePadding(bytes);
+    this.paddingBytes += paddingOfChange(change);
     return change;
   }
 
@@ -162,7 +162,7 @@ export class Archive<Stored> {
     if (change.by !== undefined) this.authors.release(change.by);
     change.hasLeft = true;
     this.size -= 1;
-    this.paddingBytes -= estimatePadding(change.bytes);
+    this.paddingBytes -= paddingOfChange(change);
     this.onRemoved?.(change);
     this.order[change.position] = change.revision;
     while (typeof this.order[this.head] === 'number') this.head += 1;

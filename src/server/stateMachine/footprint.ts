@@ -1,5 +1,9 @@
-/** V8 keeps an object of up to half this size within one page. A larger object gets a page of its own size. */
-const PAGE_BYTES = 255 * 1024;
+import { bytesOfRecord, CHANGE_BYTES } from '../../protocol/sizes.js';
+
+/** What a page of V8's heap has room for. It is slightly more on later versions of Node.js than on 20. */
+const PAGE_BYTES = 251 * 1024;
+/** V8 gives a larger object a page of its own size. */
+const REGULAR_BYTES_MAX = 128 * 1024;
 /** Records below this size leave less than a thirtieth of a page unused. */
 const SMALL_BYTES = 8 * 1024;
 
@@ -13,10 +17,17 @@ export interface Footprint {
 }
 
 /**
- * The space that a record leaves unused in a page of records like it, if it is one string. A page holds only two values
- * of 100 KB, so V8 runs out of memory when such values have used three quarters of its heap.
+ * The space that a record leaves unused in a page of records like it, if its value is one string. A page holds only two
+ * values of 100 KB, and only one of 130 KB, so V8 runs out of memory when such values have used half of its heap.
  */
-export function estimatePadding(bytes: number): number {
-  if (bytes < SMALL_BYTES || 2 * bytes > PAGE_BYTES) return 0;
+export function estimatePadding(name: string, recordBytes: number): number {
+  if (recordBytes < SMALL_BYTES) return 0;
+  const bytes = recordBytes - bytesOfRecord(name, 0);
+  if (bytes < SMALL_BYTES || bytes > REGULAR_BYTES_MAX) return 0;
   return Math.floor(PAGE_BYTES / Math.floor(PAGE_BYTES / bytes)) - bytes;
+}
+
+/** Like {@link estimatePadding}, for the record that a change has replaced. */
+export function paddingOfChange({ name, bytes }: { readonly name: string; readonly bytes: number }): number {
+  return estimatePadding(name, bytes - CHANGE_BYTES);
 }

@@ -4,7 +4,7 @@ import { Archive, ARCHIVE_BYTES_MAX, ARCHIVE_FOR_MS, type Names } from './archiv
 import type { AuthorText } from './entry/author.js';
 import type { Change, Life } from './change.js';
 import type { Revised } from './changeIndex.js';
-import { estimatePadding, type Footprint } from './footprint.js';
+import { type Footprint, paddingOfChange } from './footprint.js';
 import { HistoryAuthors } from './historyAuthors.js';
 import { type DateMark, revisionSurelyBefore } from './historyDates.js';
 import type { Revisions } from './revisions.js';
@@ -306,7 +306,7 @@ export class History<Stored extends Revised> {
     });
     this.total += bytes;
     this.retainedBytes += bytes;
-    this.paddingBytes += estimatePadding(bytes);
+    this.paddingBytes += paddingOfChange({ name, bytes });
   }
 
   /** Gives the newest changes their author: those of this revision, but at most `most`. */
@@ -647,7 +647,7 @@ export class History<Stored extends Revised> {
       if (change.revision > this.erasedThrough && this.isRetainedForBackup?.(change.revision) === true) break;
       if (change.isLinked) this.unlink(change);
       this.retainedBytes -= change.bytes;
-      this.paddingBytes -= estimatePadding(change.bytes);
+      this.paddingBytes -= paddingOfChange(change);
       if (!this.isArchivable(change)) this.notePinned(change);
       this.inMemoryAfter = Math.max(this.inMemoryAfter, change.revision);
       queue[this.freed] = undefined;

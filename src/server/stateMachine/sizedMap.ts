@@ -25,14 +25,14 @@ export class SizedMap<Value> extends CopyOnWriteMap<Value> implements Footprint 
     const bytes = this.bytesOf(key, value);
     const bytesBefore = this.bytesAt(key);
     this.total += bytes - bytesBefore;
-    this.paddingBytes += estimatePadding(bytes) - estimatePadding(bytesBefore);
+    this.paddingBytes += estimatePadding(key, bytes) - estimatePadding(key, bytesBefore);
     super.set(key, value);
   }
 
   override delete(key: string): boolean {
     const bytes = this.bytesAt(key);
     this.total -= bytes;
-    this.paddingBytes -= estimatePadding(bytes);
+    this.paddingBytes -= estimatePadding(key, bytes);
     return super.delete(key);
   }
 }
