@@ -12,24 +12,24 @@ import type { NetworkBehaviour } from './simNetwork.js';
  * {@link defaultConditions}; that includes those under which no cluster could keep all its guarantees.
  */
 export const allConditions = [
-  'liveness',
-  'shapes',
-  'slowSyncs',
-  'largeValues',
-  'lostDisks',
-  'resets',
-  'oldCopies',
-  'twins',
-  'moves',
-  'handOvers',
-  'levels',
-  'diskless',
-  'revisions',
-  'members',
-  'history',
-  'etcd',
-  'settings',
-  'smallHeaps',
+  'liveness', // the liveness check while faults last
+  'shapes', // chains, rings, stars, bridges and one-way links that last 8 to 40 s
+  'slowSyncs', // disks that take up to a second for every write
+  'largeValues', // slow links, and values that take up to a second to send
+  'lostDisks', // a killed server returns with an empty disk; never more than a minority at a time
+  'resets', // connections between healthy servers break
+  'oldCopies', // a killed server returns with its disk rolled back by a few seconds
+  'twins', // a server is started on an empty disk while its old process keeps running
+  'moves', // a server gets another address, and the others restart one by one
+  'handOvers', // the leader is asked to transfer leadership, and is sometimes killed meanwhile
+  'levels', // servers switch between this release and a model of an older one
+  'diskless', // a killed server runs without a data directory for a while
+  'revisions', // transactions, watchers and locks, and a rollback of all disks
+  'members', // servers are added, moved and removed
+  'history', // includes `revisions`, and adds past reads, compactions and leases
+  'etcd', // includes `history`, and adds transactions and watchers of the etcd API
+  'settings', // other settings of the servers, such as --reply-after and --check-quorum
+  'smallHeaps', // servers read entries back from their disks, and drop their state to load a snapshot
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
