@@ -134,7 +134,7 @@ export class Overload {
     await Promise.all(this.busyLoops.map((loop) => loop.kill()));
     if (pausedServer !== undefined) cluster.process(pausedServer).signal('SIGCONT');
     await this.client.transact([{ key: 'held', ifRevision: 0 }]);
-    assert.ok(this.lock?.aborted !== true, 'the holder has lost its lock');
+    assert.ok(this.lock?.aborted !== true, String(this.lock?.reason));
     await this.checkTerm?.();
   }
 

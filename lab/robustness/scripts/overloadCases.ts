@@ -55,7 +55,8 @@ export const overloadCases = {
     await overload.begin();
     for (const bytes of [8_000_000, 1])
       assert.deepEqual(await overload.run(round(PUT, 1, bytes)), { answered: 1 });
-    for (let time = 0; time < 2; time += 1) await overload.run(round(PUT, 480, 130_560, { at: 'all' }));
+    for (let time = 0; time < 2; time += 1)
+      await overload.run(round(`${PUT}, compressed`, 480, 130_560, { at: 'all' }));
     await overload.finish();
   }),
 
