@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { MetadataClient } from '../../../src/client/index.js';
 import { XmlRpcClient } from '../../../src/wire/xmlrpc/index.js';
 import { type Cluster, LONG_TIMEOUT_MS } from '../../cluster/cluster.js';
@@ -146,10 +146,12 @@ export class Overload {
     const isTarget = (id: number): boolean =>
       id !== this.pausedServer && (at === 'all' || (id === this.leader) === (at === 'leader'));
     const targets = [...senders].filter(([id]) => isTarget(id)).slice(0, at === 'all' ? undefined : 1);
-    return Array.from(
-      { length: count },
-      async (_call, number) => targets[number % targets.length]?.[1].send(request, manner) ?? 'lost',
-    );
+    // This process also runs the proxies between the servers. Hundreds of calls in one turn would cut those links.
+    let turn = Promise.resolve();
+    return Array.from({ length: count }, async (_call, number) => {
+      await (turn = turn.then(() => nextTurn()));
+      return targets[number % targets.length]?.[1].send(request, manner) ?? 'lost';
+    });
   }
 
   /** Only the history of files, because the renewals of the lock change that of keys. */
