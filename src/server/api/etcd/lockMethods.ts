@@ -178,7 +178,10 @@ function acquire(parts: EtcdParts, request: Contender, call: EtcdContext): Promi
   });
 }
 
-/** A call adopts the key if it exists already. */
+/**
+ * A call adopts the key if it exists already. It writes the key even then, so that a paused server cannot release a lock
+ * that a retry has since acquired through another server.
+ */
 async function writeKey(
   { ranges, leases }: EtcdParts,
   { name, lease: given, value }: Contender,
