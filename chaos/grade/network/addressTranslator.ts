@@ -1,9 +1,16 @@
 /** What precedes a port: the host of an address, also in a pair such as `('localhost', 9001)`, or the tag of an XML-RPC value. */
-const HOST = String.raw`(?:localhost|127\.0\.0\.1)['",: ]{1,4}`;
+const HOST = String.raw`(?:localhost|127\.0\.0\.\d{1,3})['",: ]{1,4}`;
 const TAG = '<(?:value|string|int|i4|i8)>';
-const PORT = new RegExp(String.raw`(?<=${HOST})\d{5}(?!\d)|(?<=${TAG})\d{5}(?=<)`, 'g');
-const UNFINISHED_PORT = new RegExp(String.raw`(?<=${HOST})\d{1,4}$|(?<=${TAG})\d{1,5}$`);
-const CONTEXT_CHARS = 24;
+/** What surrounds a whole value or key in JSON text, such as `{"sender": 9001}`. XML or an outer string may escape its quotes. */
+const QUOTE = String.raw`(?:\\?["']|&quot;|&apos;|&#34;)`;
+const JSON_BEFORE = String.raw`(?:${QUOTE} ?:|[[{(,])[ \n]{0,16}${QUOTE}?`;
+const JSON_AFTER = String.raw`["'&\\,}\])\n]`;
+const PORT = new RegExp(
+  String.raw`(?=\d{5})(?:(?<=${HOST})\d{5}(?!\d)|(?<=${TAG})\d{5}(?=<)|(?<=${JSON_BEFORE})\d{5}(?=${JSON_AFTER}))`,
+  'g',
+);
+const UNFINISHED_PORT = new RegExp(String.raw`(?<=${HOST})\d{1,4}$|(?<=${TAG}|${JSON_BEFORE})\d{1,5}$`);
+const CONTEXT_CHARS = 40;
 
 /**
  * Each server's config file has other ports, so a server that uses addresses as names would be a stranger to its peers. Like
