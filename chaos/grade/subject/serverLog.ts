@@ -63,20 +63,16 @@ export class ServerLog {
    * @param from the offset in the file from which lines count, up to `to`
    */
   lastWords(from = 0, to = this.size): string[] {
-    const start = Math.max(from, to - TAIL_BYTES);
-    const newestFirst = [...new Set(this.linesFrom(start, Math.max(0, to - start)).reverse())].filter(
-      (line) => !ACCESS_LINE.test(line),
-    );
+    const newestFirst = [...new Set(this.lastLines(from, to).reverse())].filter(isOwnLine);
     const words = newestFirst.slice(0, LAST_WORDS);
     const error = newestFirst.find(isErrorLine);
     if (error !== undefined && !words.includes(error)) words.push(error);
     return words.reverse().map(plain);
   }
 
-  /** The errors among the last lines that are not access lines. */
-  lastErrors(): string[] {
-    const lines = this.lastLines().filter((line) => !ACCESS_LINE.test(line));
-    return lines.slice(-LAST_WORDS).filter(isErrorLine).map(plain);
+  /** The errors among the last lines between two offsets that are not access lines. */
+  lastErrors(from = 0, to = this.size): string[] {
+    return this.lastLines(from, to).filter(isOwnLine).slice(-LAST_WORDS).filter(isErrorLine).map(plain);
   }
 
   /** Separates the output of the next process from that of earlier ones. The marker is never quoted as a server's line. */
@@ -92,8 +88,9 @@ export class ServerLog {
     writeFileSync(this.file, Buffer.concat([this.read(0, MIB), gap, this.read(size - MIB, MIB)]));
   }
 
-  private lastLines(): string[] {
-    return this.linesFrom(Math.max(0, this.size - TAIL_BYTES));
+  private lastLines(from = 0, to = this.size): string[] {
+    const start = Math.max(from, to - TAIL_BYTES);
+    return this.linesFrom(start, Math.max(0, to - start));
   }
 
   private linesFrom(position: number, length = TAIL_BYTES): string[] {
@@ -114,6 +111,10 @@ export class ServerLog {
       closeSync(descriptor);
     }
   }
+}
+
+function isOwnLine(line: string): boolean {
+  return !ACCESS_LINE.test(line);
 }
 
 export function isErrorLine(line: string): boolean {

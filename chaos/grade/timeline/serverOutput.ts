@@ -1,6 +1,8 @@
-import type { ServerLog } from '../subject/serverLog.js';
+import { isErrorLine, type ServerLog } from '../subject/serverLog.js';
 
 const SAMPLE_MS = 100;
+
+type Period = Readonly<Record<'from' | 'to', number>>;
 
 /** Finds what the servers printed in a period. Their lines have no times, so the sizes of their logs are sampled. */
 export class ServerOutput {
@@ -23,13 +25,28 @@ export class ServerOutput {
   }
 
   /** The last lines of each server, as in `server 2 wrote: voted for 0`. */
-  lastLinesIn({ from, to }: { readonly from: number; readonly to: number }): string[] {
+  lastLinesIn(period: Period): string[] {
+    return this.read('lastWords', period).flat();
+  }
+
+  /** The errors with which the output of each server ends. */
+  lastErrorsIn(period: Period): string[] {
+    return this.read('lastErrors', period).flat();
+  }
+
+  /** The last lines of one server, since all run the same program: the first that logged an error, or else anything. */
+  lastWordsIn(period: Period): string[] {
+    const all = this.read('lastWords', period);
+    return all.find((lines) => lines.some(isErrorLine)) ?? all.find(({ length }) => length > 0) ?? [];
+  }
+
+  /** By server. */
+  private read(selection: 'lastWords' | 'lastErrors', { from, to }: Period): string[][] {
     const before = this.samples.findLast(({ at }) => at <= from);
     const after = this.samples.find(({ at }) => at >= to);
-    return this.logs.flatMap((log, server) =>
-      log
-        .lastWords(before?.sizes[server] ?? 0, after?.sizes[server] ?? log.size)
-        .map((line) => `server ${server} wrote: ${line}`),
-    );
+    return this.logs.map((log, server) => {
+      const lines = log[selection](before?.sizes[server], after?.sizes[server]);
+      return lines.map((line) => `server ${server} wrote: ${line}`);
+    });
   }
 }

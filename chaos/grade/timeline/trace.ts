@@ -1,4 +1,4 @@
-import { Excerpt } from './excerpt.js';
+import { Excerpt, type Period } from './excerpt.js';
 import { GRADER, type TimedCall, type Timeline } from './timeline.js';
 
 const CALLS_MAX = 14;
@@ -12,6 +12,11 @@ export class Trace {
   private readonly citations = new Map<string, readonly (object | undefined)[]>();
 
   constructor(private readonly timeline: Timeline) {}
+
+  /** The time of the check in progress. */
+  get period(): Period {
+    return { from: this.timeline.checkStarts.at(-1) ?? this.timeline.origin, to: performance.now() };
+  }
 
   /** Begins another check, for which the events so far are no evidence. */
   restart(): void {
@@ -50,7 +55,7 @@ export class Trace {
     isRelevant: (call: TimedCall) => boolean = () => true,
   ): Excerpt | undefined {
     const { timeline } = this;
-    const since = timeline.checkStarts.at(-1) ?? timeline.origin;
+    const since = this.period.from;
     if (timeline.calls.length === 0) return undefined;
     // The calls that a check has made after its wrong answer add nothing.
     const ends = cited.map(({ client, answer }) =>

@@ -543,6 +543,25 @@ describe('grade: the timeline', () => {
       expect(lost.match(/server 0 wrote: .*/g)).to.deep.equal(['server 0 wrote: voted for 2']);
     });
 
+    it('quotes only those errors and last words that were logged during a check', () => {
+      const { timeline } = new Recording();
+      const { output } = timeline;
+      const trace = new Trace(timeline);
+      const file = join(folderWith({ 'server0.log': 'Error: no saved state\n' }), 'server0.log');
+      output.watch([new ServerLog(file)]);
+      output.stop();
+      output.sample();
+      now += 10;
+      trace.restart();
+      appendFileSync(file, 'KeyError: 3\nterm 2\n');
+      now += 10;
+      expect(output.lastErrorsIn(trace.period)).to.deep.equal(['server 0 wrote: KeyError: 3']);
+      expect(output.lastWordsIn(trace.period)).to.deep.equal([
+        'server 0 wrote: KeyError: 3',
+        'server 0 wrote: term 2',
+      ]);
+    });
+
     it("begins with an exception between the servers, but not with a crashed server's refusal", async () => {
       const recording = new Recording();
       const failAt = (callee: number, text: string): void =>
