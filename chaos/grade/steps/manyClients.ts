@@ -201,7 +201,7 @@ function findingsOf(
     ...(excerpt === undefined
       ? details.slice(0, DETAILS_MAX)
       : [`${excerpt.timeline.size} servers, in the part with many clients`, ...excerpt.lines()]),
-    ...(name === 'a leader within 5 s' ? lastWords : []),
+    ...(name === 'a leader within 5 s' ? (excerpt?.timeline.output.lastWordsIn(excerpt) ?? lastWords) : []),
   ];
   const status = verdict === 'unknown' ? 'notReached' : verdict;
   const finding: Finding = {

@@ -168,8 +168,9 @@ export class StepResults {
       (call) => !(isOnlyElection && isRefusedFileCall(call)),
     );
     const notes = cluster.trace.takeNotes();
+    const logged = cluster.timeline.output.lastErrorsIn(excerpt ?? cluster.trace.period);
     // If no server started or became leader, the notes already have the end of a server's log.
-    const errors = notes.some(isFromLog) ? [] : cluster.lastErrors().slice(-ERRORS_MAX);
+    const errors = notes.some(isFromLog) ? [] : logged.slice(-ERRORS_MAX);
     return {
       details: [...(excerpt?.lines() ?? []), ...notes, ...cluster.currentDeaths(), ...errors],
       excerpt,

@@ -12,7 +12,7 @@ import { Timeline } from '../timeline/timeline.js';
 import { Trace } from '../timeline/trace.js';
 import { requireNoListener } from './ports.js';
 import { scriptAdvice } from './scripts.js';
-import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';
+import { FLUSH_HINT, ServerLog } from './serverLog.js';
 import { SubjectProcess, MemoryWatch } from './subjectProcess.js';
 import { giveToUser, letRead } from './confinement.js';
 import { shellLine, wordsOf, type Submission } from './template.js';
@@ -186,24 +186,9 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     return new ServerLog(this.logFile(server));
   }
 
-  /**
-   * The end of the log of one server, since all run the same program: the first that logged an error, or else the first
-   * that logged anything.
-   */
+  /** The last lines that one server has printed during the check in progress. */
   lastWords(): string[] {
-    const all = this.servers.map(({ id }) => ({ id, lines: this.log(id).lastWords() }));
-    const chosen =
-      all.find(({ lines }) => lines.some(isErrorLine)) ?? all.find(({ lines }) => lines.length > 0);
-    return chosen?.lines.map((line) => writtenText(chosen.id, line)) ?? [];
-  }
-
-  /** The errors with which the logs of all servers end. */
-  lastErrors(): string[] {
-    return this.servers.flatMap(({ id }) =>
-      this.log(id)
-        .lastErrors()
-        .map((line) => writtenText(id, line)),
-    );
+    return this.timeline.output.lastWordsIn(this.trace.period);
   }
 
   override close(): Promise<void> {

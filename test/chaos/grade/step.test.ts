@@ -28,7 +28,6 @@ function clusterUsing(processors: number): Harness['cluster'] {
     trace: new Trace(timeline),
     processorMs,
     currentDeaths: () => [],
-    lastErrors: () => [],
   };
   return cluster as unknown as Harness['cluster'];
 }
