@@ -27,7 +27,7 @@ const WRITTEN = {
   'README.md': `# SurfStore student kit
 
 - \`run-tester.sh\` tests your server. Start with [the guide](${GUIDE}).
-- [\`starter/server.py\`](starter/server.py) is a server without Raft, to begin with.
+- [\`starter/server.py\`](starter/server.py) is a server without Raft, to begin with. Hand in \`starter/run-server.sh\` with it.
 - [The Raft page](dist/web/raft.html) runs a cluster in your browser.
 `,
 };
@@ -47,7 +47,8 @@ if (existsSync(kit)) {
 }
 
 for (const path of COPIED) cpSync(join(root, path), join(kit, path));
-cpSync(join(root, 'chaos/grade/starter/server.py'), join(kit, 'starter/server.py'));
+for (const file of ['server.py', 'run-server.sh'])
+  cpSync(join(root, 'chaos/grade/starter', file), join(kit, 'starter', file));
 for (const [path, text] of Object.entries(WRITTEN)) writeFileSync(join(kit, path), text);
 for (const path of PAGES) removeDeadLinks(join(kit, path));
 const { metafile } = await build({

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { spawnSync, type SpawnSyncReturns } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { stopEverything, temporaryFolder } from '../../../lab/cluster/cluster.js';
 import { root } from '../../../lab/cluster/program.js';
@@ -28,7 +28,7 @@ describe('grade: the kit for students', function () {
     expect(paths.filter((path) => statSync(join(kit, path)).isFile())).to.have.members([
       ...pages,
       'docs/images/grade-diagram.png',
-      'starter/server.py',
+      ...['starter/server.py', 'starter/run-server.sh'],
       ...['run-tester.sh', 'scripts/start.sh', 'scripts/build.sh', 'dist/chaos/grade/main.js'],
       ...['dist/web/raft.html', 'myconfig.txt', 'package.json', 'LICENSE', 'THIRD-PARTY-LICENSES'],
     ]);
@@ -65,6 +65,15 @@ describe('grade: the kit for students', function () {
     expect(status, stdout + stderr).to.equal(0);
     expect(stdout).to.contain('✓ the leader takes the first version of a file');
   });
+
+  for (const script of ['bash run-server.sh', './run-server.sh'])
+    it(`starts a copy of the starter with ${script}`, () => {
+      const cwd = temporaryFolder();
+      cpSync(join(kit, 'starter'), cwd, { recursive: true });
+      const args = ['--start', `${script} {config} {id}`, '--only', 'starts', '--out', 'report'];
+      const { status, stdout } = spawnSync(join(kit, 'run-tester.sh'), args, { cwd, encoding: 'utf8' });
+      expect(status, stdout).to.equal(0);
+    });
 
   /** Runs the kit's tester on a file that lies beside a copy of the starter. */
   function gradeBesideStarter(
