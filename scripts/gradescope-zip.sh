@@ -38,6 +38,7 @@ while [ $# -gt 0 ]; do
       die "${1%%=*} is not for Gradescope, which says where a submission is"
       ;;
     --only | --only=*) die '--only gives no score: use --part, or set the weights of the other assertions to 0 in a rubric' ;;
+    --until-failure) die '--until-failure never ends for a correct server' ;;
     --print-rubric) die '--print-rubric grades nothing: give it to run-tester.sh' ;;
     *)
       flags+=("$1")

@@ -31,6 +31,7 @@ export interface GradeFlags {
   readonly wire?: Wire;
   readonly ports?: readonly number[];
   readonly bestOf: number;
+  readonly untilFailure?: boolean;
   readonly confine?: boolean;
   readonly memoryMb?: number;
   readonly again?: boolean;
@@ -98,6 +99,12 @@ export function addGradeFlags(command: Command): Command {
       'grade up to N times, with different seeds, until the score is full; the best run counts (within one budget)',
       whole(1, 20),
       1,
+    )
+    .addOption(
+      new Option(
+        '--until-failure',
+        'repeat with new seeds, each run with its own budget, until a run fails or you press Ctrl-C; keeps the last run',
+      ).conflicts(['bestOf', 'submissions', 'gradescope']),
     )
     .option(
       '--ports <list>',

@@ -34,6 +34,8 @@ interface GradeOneOptions {
   readonly gradescope: string | undefined;
   /** The most runs, each with its own seed. The best one counts. */
   readonly bestOf: number;
+  /** Instead, runs are repeated until one does not pass, and only that one counts. */
+  readonly untilFailure?: boolean;
   /** Runs before the first of them. */
   readonly build: Build | undefined;
   /** The servers run in a copy of this folder, into which they may write; undefined: in the submission's own. */
@@ -87,7 +89,7 @@ export async function gradeOne(
     process.removeListener('exit', onExit);
     onExit();
   }
-  return { result, files: writeGrade(options.out, result, gradescope) };
+  return { result, files: writeGrade(options, result, gradescope) };
 }
 
 /** The result of a submission that was never run, because of this error. */
@@ -143,7 +145,9 @@ async function runWhereItStarts(
   const buildMs = buildUsedMs + since - buildSince;
   const run =
     failure === undefined
-      ? await bestRun(options, bestOf, listener)
+      ? await (how.untilFailure === true
+          ? firstFailingRun(options, listener)
+          : bestRun(options, bestOf, listener))
       : {
           best: failedBuildOutcome(failure, { logFile, durationMs: buildMs }, options, listener),
           seed,
@@ -195,6 +199,17 @@ async function bestRun(options: GradingOptions, bestOf: number, listener: Gradin
   return { ...chooseBest(runs), seeds: runs.map(({ best, seed }) => summarizeRun(best, seed)) };
 }
 
+/** Each run replaces the logs of the one before. A failure ends the runs even if it costs no points. */
+async function firstFailingRun(options: GradingOptions, listener: GradingListener): Promise<BestRun> {
+  for (let seed = options.seed; ; seed += 1) {
+    listener.onRun(seed - options.seed + 1, Infinity);
+    const run = await bestRun({ ...options, seed }, 1, listener);
+    const { score, endedEarly } = run.best;
+    if (endedEarly !== undefined || !isFull(score) || score.rows.some(({ status }) => status === 'fail'))
+      return run;
+  }
+}
+
 /** A run that lacked the time for steering must not outscore one in which steering has proved a failure. */
 export function chooseBest<Run extends Pick<BestRun, 'best'>>(runs: readonly Run[]): Run {
   const isProved = ({ best }: Run): boolean => best.steering?.hasProvedFailure === true;
@@ -212,8 +227,9 @@ function summarizeRun({ score }: GradingOutcome, seed: number): GradeResult['see
   return { seed, points: score.points, ...(loss && { loss: [loss.summary, ...loss.details] }) };
 }
 
-function writeGrade(folder: string, result: GradeResult, gradescope: string | undefined): string[] {
-  const results = `${JSON.stringify(gradescopeResults(result), null, 2)}\n`;
+function writeGrade(options: GradingOptions, result: GradeResult, gradescope: string | undefined): string[] {
+  const { out: folder, rubric } = options;
+  const results = `${JSON.stringify(gradescopeResults(result, rubric.afterDueDate), null, 2)}\n`;
   const contents: readonly (readonly [path: string, text: string])[] = [
     [join(folder, 'report.html'), gradePage(result)],
     [join(folder, 'report.md'), gradeMarkdown(result)],

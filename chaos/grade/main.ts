@@ -5,6 +5,7 @@ import { statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { dateText } from '../format.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
+import { counted } from '../../src/util/format.js';
 import { shellWord } from '../../src/util/shellWord.js';
 import { UsageError } from '../flags.js';
 import { createFolder } from '../output/files.js';
@@ -61,7 +62,7 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   const assignment = assignments[flags.assignment];
   const rubric =
     flags.rubric === undefined ? defaultRubric(assignment) : readRubric(flags.rubric, assignment);
-  const { start, ports, bestOf, gradescope } = flags;
+  const { start, ports, bestOf, gradescope, untilFailure = false } = flags;
   if (start !== undefined) checkTemplate(start, assignment.name, ports);
   checkIds(flags.only, assignment);
   const partIds = idsOfPart(flags.part, assignment);
@@ -142,12 +143,18 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   const { result, files } = await gradeOne(
     basename(cwd),
     { ...options, submission, out },
-    { gradescope, bestOf, build, copyOf: isConfined ? Buffer.from(cwd) : undefined },
+    { gradescope, bestOf, untilFailure, build, copyOf: isConfined ? Buffer.from(cwd) : undefined },
     terminal,
   );
+  const passedRuns = result.seed - options.seed;
+  if (untilFailure && options.interrupted.aborted && result.rows.every(({ status }) => status !== 'fail')) {
+    write(`\nStopped after ${counted(passedRuns, 'complete run')} without a failure.\n`);
+    return void (process.exitCode = passedRuns > 0 ? EXIT.full : EXIT.nothing);
+  }
   terminal.onResult(result, files);
+  if (untilFailure) write(`\nRun ${passedRuns + 1} did not pass. It had --seed ${result.seed}.\n`);
   // A run that ends during the steered scenarios has all its points, but has not earned them yet.
-  const hasPassed = isFull(result) && result.endedEarly === null;
+  const hasPassed = isFull(result) && result.endedEarly === null && !untilFailure;
   if (result.rows.every(({ status }) => status === 'notReached')) process.exitCode = EXIT.nothing;
   else process.exitCode = hasPassed ? EXIT.full : EXIT.less;
 }

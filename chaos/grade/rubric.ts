@@ -14,6 +14,8 @@ export interface Rubric {
   readonly caps: readonly Cap[];
   /** `limit`: a cap cuts off its part. `scale`: it shrinks the points of its part by the ratio of the cap to the part. */
   readonly capMode: 'limit' | 'scale';
+  /** The assertions that Gradescope hides until the due date. A file may also name whole parts. */
+  readonly afterDueDate: readonly string[];
 }
 
 const VERSION = 2;
@@ -26,6 +28,7 @@ export function defaultRubric(assignment: Assignment): Rubric {
     weights: Object.fromEntries(assertions.map(({ id, weight }) => [id, weight])),
     caps,
     capMode: 'limit',
+    afterDueDate: [],
   };
 }
 
@@ -53,8 +56,10 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
   };
   const top = structOf(value ?? {}, 'the rubric', fail);
   for (const name of Object.keys(top))
-    if (!['version', 'points', 'weights', 'caps', 'capMode'].includes(name))
-      fail(`there is no ${shown(name)} in a rubric: it has version, points, weights, caps and capMode`);
+    if (!['version', 'points', 'weights', 'caps', 'capMode', 'afterDueDate'].includes(name))
+      fail(
+        `there is no ${shown(name)} in a rubric: it has version, points, weights, caps, capMode and afterDueDate`,
+      );
   const { version = 1, capMode = 'limit' } = top;
   // A file without a version was written for other defaults, and would silently give other scores.
   if (version === 1)
@@ -73,7 +78,13 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
     weights: { ...usual.weights, ...weights },
     caps: top['caps'] === undefined ? usual.caps : capsOf(top['caps'], assignment, fail),
     capMode,
+    afterDueDate: [top['afterDueDate'] ?? []].flat().flatMap((name) => idsNamedBy(name, assignment, fail)),
   };
+}
+
+function idsNamedBy(name: unknown, { assertions }: Assignment, fail: Fail): string[] {
+  const ids = assertions.filter(({ id, part }) => id === name || part === name).map(({ id }) => id);
+  return ids.length > 0 ? ids : fail(`afterDueDate must list assertions or parts, not ${valueText(name)}`);
 }
 
 /** A warning for each default cap that the rubric's own list of caps leaves out. */
@@ -95,12 +106,13 @@ function assertionIdsOf(cap: Cap): readonly string[] {
 }
 
 /** The rubric as a file that an instructor can start from. */
-export function rubricText({ points, weights, caps, capMode }: Rubric): string {
+export function rubricText({ points, weights, caps, capMode, afterDueDate }: Rubric): string {
   const head =
     '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
     '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/reference/grader.md describes each assertion.\n' +
-    '# A list of caps replaces all default caps. With capMode: scale, a cap scales its part instead of limiting it.\n';
-  return head + stringify({ version: VERSION, points, weights, caps, capMode });
+    '# A list of caps replaces all default caps. With capMode: scale, a cap scales its part instead of limiting it.\n' +
+    '# afterDueDate lists the assertions or parts that Gradescope hides until the due date.\n';
+  return head + stringify({ version: VERSION, points, weights, caps, capMode, afterDueDate });
 }
 
 type Fail = (why: string) => never;

@@ -15,6 +15,8 @@ import { NOT_ASKED } from '../scorecard.js';
 import { obstacleText } from '../script/script.js';
 import { evidenceLines } from './evidenceText.js';
 
+const HIDDEN_NOTE = 'The points and some tests are hidden until the due date.';
+
 /** Gradescope's `results.json`: https://gradescope-autograders.readthedocs.io/en/latest/specs/ */
 interface GradescopeResults {
   readonly score: number;
@@ -23,23 +25,58 @@ interface GradescopeResults {
   readonly output: string;
   readonly output_format: 'text';
   readonly visibility: 'visible';
+  readonly stdout_visibility?: 'hidden';
   readonly tests: readonly GradescopeTest[];
 }
 
 interface GradescopeTest {
   readonly name: string;
   readonly number: string;
-  readonly score: number;
-  readonly max_score: number;
-  readonly status: 'passed' | 'failed';
+  readonly score?: number;
+  readonly max_score?: number;
+  readonly status?: 'passed' | 'failed';
   readonly output: string;
   readonly output_format: 'text';
-  readonly visibility: 'visible';
+  readonly visibility: 'visible' | 'after_due_date';
   readonly tags: readonly string[];
 }
 
+/**
+ * Caps and rounding let one assertion change the points of all others. So if any is hidden, the visible tests have no
+ * points, and the whole report follows as tests that are hidden. Gradescope then hides the total too.
+ *
+ * @param hidden the assertions that students see only after the due date
+ */
+export function gradescopeResults(result: GradeResult, hidden: readonly string[] = []): GradescopeResults {
+  const whole = wholeResults(result);
+  if (hidden.length === 0) return whole;
+  const rows = result.rows.filter(({ assertion }) => !hidden.includes(assertion.id));
+  const visible = { ...result, rows: rows.map((row) => withoutHiddenCause(row, rows)) };
+  const previews = visible.rows
+    .filter((row) => row.summary !== NOT_ASKED && !isUntestedWithoutPoints(row, result))
+    .map((row) => ({ ...testOf(row, visible), name: `Preview: ${row.assertion.title}` }));
+  const { output, output_format } = whole;
+  const notes = { name: 'Score', number: '0', output, output_format, tags: [] };
+  const later = [notes, ...whole.tests].map((test) => ({ ...test, visibility: 'after_due_date' as const }));
+  return {
+    ...whole,
+    output: outputOf([HIDDEN_NOTE, result.endedEarly ?? '']).trim(),
+    stdout_visibility: 'hidden',
+    tests: [...previews, ...later],
+  };
+}
+
+/** The reason why an assertion was not tested may describe the failure of another one. */
+function withoutHiddenCause(row: Row, visible: readonly Row[]): Row {
+  const { mayFollowFrom, ...own } = row;
+  if (visible.some(({ assertion }) => assertion.id === mayFollowFrom) || row.summary === NOT_ASKED)
+    return row;
+  if (row.status === 'pass' || row.status === 'fail') return own;
+  return { ...own, summary: 'The reason is shown after the due date.', details: [], remarks: [] };
+}
+
 /** Without a score, the result is 0 points, and it lists only the assertions that were checked. */
-export function gradescopeResults(result: GradeResult): GradescopeResults {
+function wholeResults(result: GradeResult): GradescopeResults {
   const { points, pointsMax, durationMs, rows } = result;
   const isScored = hasScore(result);
   const headline = triedText(result) ?? `${pointsText(points)} of ${pointsText(pointsMax)} points.`;
@@ -53,7 +90,11 @@ export function gradescopeResults(result: GradeResult): GradescopeResults {
     visibility: 'visible',
     tests: asked
       .filter((row) => !omitted.includes(row))
-      .map((row) => ({ ...testOf(row, result), ...(!isScored && { score: 0, max_score: 0 }) })),
+      .map((row) =>
+        isScored
+          ? { ...testOf(row, result, costText(row, result)), score: row.points, max_score: row.pointsMax }
+          : { ...testOf(row, result), score: 0, max_score: 0 },
+      ),
   };
 }
 
@@ -71,16 +112,13 @@ function omissionNotes(omitted: readonly Row[]): string[] {
   });
 }
 
-function testOf(row: Row, result: GradeResult): GradescopeTest {
-  const { assertion, status, summary, points, pointsMax } = row;
-  const cost = hasScore(result) ? costText(row, result) : undefined;
+function testOf(row: Row, result: GradeResult, cost?: string): GradescopeTest {
+  const { assertion, status, summary } = row;
   const evidence =
     status === 'pass' ? [] : [...evidenceOf(row, result), '', `From the assignment: ${assertion.source}`];
   return {
     name: assertion.title,
     number: numberOf(row, result),
-    score: points,
-    max_score: pointsMax,
     status: status === 'pass' || status === 'notMeasured' ? 'passed' : 'failed',
     output: outputOf([
       `${statusWords[status]}: ${summary}`,

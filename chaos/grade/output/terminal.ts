@@ -40,7 +40,7 @@ export class Terminal implements GradingListener {
   }
 
   onRun(number: number, of: number): void {
-    this.line(`\n${coloured('bold', `Run ${number} of at most ${of}`)}`);
+    this.line(`\n${coloured('bold', of === Infinity ? `Run ${number}` : `Run ${number} of at most ${of}`)}`);
   }
 
   onEnclosed(folder: string): void {

@@ -213,6 +213,7 @@ describe('grade: the autograder for Gradescope', function () {
     { args: [], complaint: '--start is missing' },
     { args: ['--start', 'python3 server.py {id}'], complaint: '--start has no {config}' },
     { args: [...start, '--only', 'starts'], complaint: '--only gives no score' },
+    { args: [...start, '--until-failure'], complaint: '--until-failure never ends' },
     { args: [...start, '--cwd', 'here'], complaint: '--cwd is not for Gradescope' },
     { args: [...start, '--rubric', 'no.yaml'], complaint: 'the rubric cannot be read' },
     { args: [...start, '--packages', 'g++; make'], complaint: 'g++; is not the name of a Debian package' },
