@@ -1,7 +1,8 @@
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
 import type { Entry } from '../../../src/raft/types.js';
-import { linksOf } from '../model/actions.js';
+import { type Action, linksOf } from '../model/actions.js';
 import {
+  all,
   allFollow,
   areAllUp,
   areVotesCounted,
@@ -27,12 +28,12 @@ function countRunning(world: World): number {
   return world.views().filter(({ condition }) => condition === 'running').length;
 }
 
-function unlessTwoRun(world: World): string | undefined {
-  return countRunning(world) === 2 ? undefined : 'This step needs exactly two running servers.';
+function isOnLinkOf(action: Action, server: number): boolean {
+  return 'from' in action && (action.from === server || action.to === server);
 }
 
 function unlessStillLeading(world: World, { leader }: StoryMemory): string | undefined {
-  return leaderIn(world)?.id === leader ? undefined : `Server ${leader} must still lead at this step.`;
+  return leaderIn(world)?.id === leader ? undefined : `Too late: server ${leader} no longer leads.`;
 }
 
 /** The last write that the story's leader took must stay in its log alone. */
@@ -49,6 +50,19 @@ function unlessEntryIsAlone(world: World, { leader }: StoryMemory): string | und
     : undefined;
 }
 
+const writeToLeader = {
+  isDone: hasNewRequest,
+  asksFor: ({ kind }: Action) => kind === 'request',
+  demo: askLeader,
+};
+
+const resumeAll: StoryStep = {
+  text: 'Resume all servers.',
+  isDone: areAllUp,
+  asksFor: ({ kind }) => kind === 'start',
+  demo: startAll,
+};
+
 /** Stops three of five; shared by the two stories that differ in their rules only. */
 const minority: readonly StoryStep[] = [
   {
@@ -58,11 +72,20 @@ const minority: readonly StoryStep[] = [
   {
     text: 'Stop the leader and two more servers, so that only two run.',
     isDone: (world) => countRunning(world) === 2,
-    setback: (world) => {
-      if (countRunning(world) > 2) return undefined;
-      return hasLeader(world) ? 'The leader still runs, but must be one of the three.' : unlessTwoRun(world);
+    asksFor: ({ kind }) => kind === 'stop',
+    setback: (world, { leader, term }) => {
+      if (world.views().some((view) => view.term > term))
+        return 'Too late: an election has begun. Stop all three before you play on.';
+      if (countRunning(world) < 2) return 'This step needs exactly two running servers.';
+      const isLeaderLeft = countRunning(world) === 2 && !isStopped(world, leader);
+      return isLeaderLeft ? 'The leader still runs, but must be one of the three.' : undefined;
     },
-    demo: (_world, { leader }) => [0, 1, 2].map((step) => ({ kind: 'stop', server: (leader + step) % 5 })),
+    demo: (world, { leader }) =>
+      all
+        .map((step) => (leader + step) % 5)
+        .filter((server) => !isStopped(world, server))
+        .slice(0, -2)
+        .map((server) => ({ kind: 'stop', server })),
   },
 ];
 
@@ -75,6 +98,7 @@ export const stories: readonly Story[] = [
     id: 'q1',
     title: '1 · The first leader',
     setup: { seed: 11, servers: 5, mode: 'paper' },
+    isExercise: true,
     prediction: {
       question: 'All five servers start as followers in term 0. How will the first leader be found?',
       answers: [
@@ -101,6 +125,7 @@ export const stories: readonly Story[] = [
     id: 'q2',
     title: '2 · The leader stops',
     setup: { seed: 12, servers: 5, mode: 'paper' },
+    isExercise: true,
     prediction: {
       question:
         'A leader has just got a request, and stops before anybody else has it. What becomes of that entry?',
@@ -113,37 +138,23 @@ export const stories: readonly Story[] = [
     },
     steps: [
       waitForLeader,
-      {
-        text: 'Send a request to the leader: click it, then Write.',
-        isDone: hasNewRequest,
-        setback: unlessStillLeading,
-        demo: askLeader,
-      },
+      { text: 'Send a request to the leader: click it, then Write.', ...writeToLeader },
       {
         text: 'Play until the operation is committed on all five servers: solid borders everywhere.',
         isDone: (world) => isLastCommittedOn(world, 5),
-        setback: unlessStillLeading,
       },
-      {
-        text: 'Send the leader a new request.',
-        isDone: hasNewRequest,
-        setback: unlessStillLeading,
-        demo: askLeader,
-      },
+      { text: 'Send the leader a new request.', ...writeToLeader },
       { text: 'Save the figure.', figure: 'task1_q2_1.PNG' },
       {
         text: 'Stop the leader before its entry has reached anybody.',
         isDone: (world, { leader }) => isStopped(world, leader),
+        asksFor: (action, { leader }) => action.kind === 'stop' && action.server === leader,
         setback: unlessEntryIsAlone,
         demo: (_world, { leader }) => [{ kind: 'stop', server: leader }],
       },
-      { text: 'Play until there is a new leader.', isDone: isSuccessorElected, setback: unlessEntryIsAlone },
-      { text: 'Send the new leader a request.', isDone: hasNewRequest, demo: askLeader },
-      {
-        text: 'Resume the leader of the earlier term.',
-        isDone: areAllUp,
-        demo: startAll,
-      },
+      { text: 'Play until there is a new leader.', isDone: isSuccessorElected },
+      { text: 'Send the new leader a request.', ...writeToLeader },
+      { ...resumeAll, text: 'Resume the leader of the earlier term.' },
       {
         text: 'Play until the new request is committed on all five servers.',
         isDone: (world) => isLastCommittedOn(world, 5),
@@ -156,6 +167,7 @@ export const stories: readonly Story[] = [
     id: 'q3',
     title: '3 · Two of five',
     setup: { seed: 13, servers: 5, mode: 'paper' },
+    isExercise: true,
     prediction: {
       question: 'Three of five servers stop, the leader among them. What will the other two do?',
       answers: ['One of them leads', 'They try again and again, in vain', 'They do nothing'],
@@ -168,14 +180,9 @@ export const stories: readonly Story[] = [
         isDone: (world, { term }) =>
           world.views().every((view) => view.condition !== 'running' || view.term >= term + 3) &&
           areVotesCounted(world),
-        setback: unlessTwoRun,
       },
       { text: 'Save the figure.', figure: 'task1_q3_1.PNG' },
-      {
-        text: 'Resume all servers.',
-        isDone: areAllUp,
-        demo: startAll,
-      },
+      resumeAll,
       { text: 'Play until a leader is elected and all follow it.', isDone: allFollow },
       { text: 'Save the figure.', figure: 'task1_q3_2.PNG' },
     ],
@@ -185,6 +192,7 @@ export const stories: readonly Story[] = [
     id: 'q4',
     title: '4 · Cut off, not stopped',
     setup: { seed: 14, servers: 5, mode: 'shipped' },
+    isExercise: true,
     prediction: {
       question: 'The leader runs on, but none of its messages arrives anywhere. Can there be two leaders?',
       answers: ['Never', 'Yes, in different terms', 'Yes, in one term'],
@@ -198,17 +206,22 @@ export const stories: readonly Story[] = [
           world
             .views()
             .every(({ id }) => id === leader || (world.isCut(leader, id) && world.isCut(id, leader))),
-        demo: (_world, { leader }) => linksOf('cut', leader, [0, 1, 2, 3, 4]),
+        asksFor: (action, { leader }) => action.kind === 'cut' && isOnLinkOf(action, leader),
+        setback: unlessStillLeading,
+        demo: (_world, { leader }) => linksOf('cut', leader, all),
       },
       {
         text: 'Send the cut-off leader a request: it takes it, and its client waits.',
         isDone: (world, { calls, leader }) => writesIn(world, calls).some(({ server }) => server === leader),
+        asksFor: (action, { leader }) => action.kind === 'request' && action.server === leader,
+        setback: unlessStillLeading,
         demo: (_world, { leader }) => [{ kind: 'request', server: leader }],
       },
       { text: 'Play until the other four have a leader of their own.', isDone: isSuccessorElected },
       {
         text: 'Send the new leader a request, too, as client B.',
         isDone: hasNewRequest,
+        asksFor: (action, { leader }) => action.kind === 'request' && action.server !== leader,
         demo: (world) => askLeader(world).map((action) => ({ ...action, client: 1 })),
       },
       { text: 'Play until it is committed on four servers.', isDone: (world) => isLastCommittedOn(world, 4) },
@@ -216,7 +229,8 @@ export const stories: readonly Story[] = [
         text: 'Heal the links of the old leader.',
         isDone: (world, { leader }) =>
           world.views().every(({ id }) => !world.isCut(leader, id) && !world.isCut(id, leader)),
-        demo: (_world, { leader }) => linksOf('heal', leader, [0, 1, 2, 3, 4]),
+        asksFor: ({ kind }) => kind === 'heal',
+        demo: (_world, { leader }) => linksOf('heal', leader, all),
       },
       {
         text: 'Play until all five hold the same.',
@@ -229,6 +243,7 @@ export const stories: readonly Story[] = [
     id: 'q5',
     title: '5 · Two of five, as shipped',
     setup: { seed: 13, servers: 5, mode: 'shipped' },
+    isExercise: true,
     prediction: {
       question:
         'Once more three of five stop. The servers now ask for pre-votes before they raise their term. What changes?',
@@ -243,13 +258,8 @@ export const stories: readonly Story[] = [
           const stopped = events.findLast(({ kind }) => kind === 'fault');
           return stopped !== undefined && nowMs > stopped.atMs + 6000;
         },
-        setback: unlessTwoRun,
       },
-      {
-        text: 'Resume all servers.',
-        isDone: areAllUp,
-        demo: startAll,
-      },
+      resumeAll,
       { text: 'Play until all follow a leader.', isDone: allFollow },
     ],
     task: 'Compare with story 3: what does a server that comes back disturb there, and not here?',

@@ -13,6 +13,8 @@ export interface StoryMemory {
   readonly term: number;
   /** How many calls there were when the last step was done. */
   readonly calls: number;
+  /** How many actions there were then. */
+  readonly actions: number;
 }
 
 /** One thing to do or to wait for; the page sees by itself when it is done. */
@@ -23,7 +25,9 @@ export type StoryStep =
       readonly heading?: string;
       readonly idea?: string;
       readonly isDone: (world: World, memory: StoryMemory) => boolean;
-      /** Says how the run has departed from the story. As long as it has, the step is not done. */
+      /** In an exercise: whether the step asks for this action. @default it asks for none */
+      readonly asksFor?: (action: Action, memory: StoryMemory) => boolean;
+      /** Says why the step can no longer be done, as when its moment has passed. */
       readonly setback?: (world: World, memory: StoryMemory) => string | undefined;
       /** Does the step for its reader, at once or whenever it has not come true; without it time alone is needed. */
       readonly demo?: (world: World, memory: StoryMemory) => readonly Action[];
@@ -44,6 +48,11 @@ export interface Story {
   readonly edition?: number;
   readonly title: string;
   readonly setup: WorldSetup;
+  /**
+   * An exercise has one path: an action that the due step does not ask for is a setback, unless it is harmless. So each
+   * step can rely on the leader and the entries that the steps before it have left.
+   */
+  readonly isExercise?: boolean;
   /** The situation in which it begins, in words, and how it comes about. @default a new cluster */
   readonly about?: string;
   readonly open?: (script: Script) => void;

@@ -107,3 +107,23 @@ export function partition(kind: LinkAction, side: readonly NodeId[], servers: nu
   const others = Array.from({ length: servers }, (_, id) => id).filter((id) => !side.includes(id));
   return side.flatMap((server) => linksOf(kind, server, others));
 }
+
+/** Completes “to …”, as in `stop server 2`. */
+export function actionText(action: Action): string {
+  if ('message' in action) return `${action.kind} a message`;
+  if ('from' in action) return `change the link between servers ${action.from} and ${action.to}`;
+  const verbs: Record<typeof action.kind, string> = {
+    crash: 'crash',
+    restore: 'restore',
+    stop: 'stop',
+    start: 'resume',
+    timeout: 'time out',
+    pause: 'pause',
+    resume: 'continue',
+    request: 'write to',
+    read: 'read from',
+    session: 'open a session on',
+    retry: 'retry a write on',
+  };
+  return `${verbs[action.kind]} server ${action.server}`;
+}

@@ -58,6 +58,11 @@ export class History {
     return this.future.actions;
   }
 
+  /** The id of the current branch. */
+  get branch(): number {
+    return this.future.id;
+  }
+
   /** The last position that was seen, in this future. */
   get end(): number {
     return this.future.end;
@@ -150,12 +155,9 @@ export class History {
     this.run.performDue(this.future.actions);
   }
 
-  /** Begins another future at this position, without the actions from there on; the one that was seen is kept. */
-  undoFrom(position: number): void {
-    this.fork(
-      position,
-      this.actions.filter(({ at }) => at < position),
-    );
+  /** Begins another future at this position, with the first `kept` actions only; the one that was seen is kept. */
+  undoFrom(position: number, kept: number): void {
+    this.fork(position, this.actions.slice(0, kept));
     this.checkpoints.park(this.run);
     this.run = this.checkpoints.take(this.actions, position);
     this.run.performDue(this.actions);

@@ -383,8 +383,8 @@ export class PageModel {
   goTo(branch: number): void {
     const { history, story, topic } = this;
     if (history === undefined || this.isHeldForFigure()) return;
-    story?.fork();
     history.goTo(branch);
+    story?.enterBranch(history.branch);
     this.held = { history, story, topic: topic && { ...topic, isFilm: false } };
     this.selection.value = null;
     this.pause();
@@ -603,7 +603,10 @@ export class PageModel {
 
   private changed(): void {
     const { history, story, film } = this.held;
-    if (history instanceof History && story !== undefined && story.guess !== null) story.look(history.world);
+    if (history instanceof History && story !== undefined && story.guess !== null) {
+      story.look(history.world);
+      story.keepBranch(history.branch);
+    }
     if (story?.figure !== undefined) {
       this.isPlaying.value = false;
       // The slider, or a step after going back, may have passed the moment of the figure.

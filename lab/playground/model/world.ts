@@ -54,6 +54,8 @@ export class World implements Scene {
   /** The property that is broken, and how; undefined while all hold. */
   violation: BrokenRule | undefined;
   applied: Scene['applied'];
+  /** The actions so far. A read, and a call that is refused at once, are harmless: they change no server's state. */
+  readonly performed: { readonly action: Action; readonly isHarmless: boolean }[] = [];
   private readonly time = new VirtualTime();
   private readonly trace = new Trace(() => this.time.nowMs, 1);
   private readonly network: Wire;
@@ -190,6 +192,7 @@ export class World implements Scene {
     this.eventLog.changes += 1;
     const numbers = Object.values(action).filter((value) => typeof value === 'number');
     this.trace.note('action', null, [actionKinds.indexOf(action.kind), ...numbers], () => '');
+    const calls = this.calls.all.length;
     switch (subjectOf(action.kind)) {
       case 'server': {
         const { kind, server } = action as OnServer;
@@ -212,6 +215,8 @@ export class World implements Scene {
         this.touch(action as OnMessage);
         break;
     }
+    const isHarmless = action.kind === 'read' || this.calls.all[calls]?.outcome === 'refused';
+    this.performed.push({ action, isHarmless });
     this.eventLog.explain();
   }
 

@@ -1,33 +1,10 @@
 import { expect } from 'chai';
-import { stories } from '../../../lab/playground/lessons/stories.js';
-import { tour } from '../../../lab/playground/lessons/tour.js';
 import type { Action } from '../../../lab/playground/model/actions.js';
 import { PageModel } from '../../../lab/playground/model/model.js';
 import { readLink } from '../../../lab/playground/model/permalink.js';
 import { leaderIn } from '../../../lab/playground/model/script.js';
 import { entryLabel } from '../../../src/server/stateMachine/entry/label.js';
-
-/** Lets the page do the steps of its story until this many are done. */
-function showUntil(model: PageModel, done: number): PageModel {
-  for (let step = model.story?.done ?? 0; step < done; step += 1) {
-    if (model.story?.done !== step) continue;
-    if (model.story.figure === undefined) {
-      model.showStep();
-      model.skip();
-    } else model.figureSaved();
-  }
-  expect(model.story?.done).to.equal(done);
-  return model;
-}
-
-function storyAt(id: string, done: number): PageModel {
-  const story = [tour, ...stories].find((each) => each.id === id);
-  if (story === undefined) throw new Error(`there is no story ${id}`);
-  const model = new PageModel(() => undefined);
-  model.tell(story);
-  model.guess(0);
-  return showUntil(model, done);
-}
+import { showUntil, storyAt } from './storySteps.js';
 
 const leaderOf = (model: PageModel): number => leaderIn(model.world)?.id ?? -1;
 const holdersOf = (model: PageModel, label: string): number =>
@@ -72,7 +49,57 @@ describe('a reader who departs from a story', () => {
     const running = model.world.views().filter(({ condition }) => condition === 'running');
     model.act(...stops(...running.map(({ id }) => id)));
     expect(model.story?.done).to.equal(2);
-    expect(model.setback).to.contain('exactly two');
+    expect(model.setback).to.contain(`does not ask you to stop server ${running[0]?.id}`);
+  });
+
+  it('exercise 3: a leader that is stopped as the fourth server, and resumed, does not count', () => {
+    const model = storyAt('q3', 1);
+    const leader = leaderOf(model);
+    for (const step of [1, 2, 3, 0]) model.act(...stops((leader + step) % 5));
+    model.act({ kind: 'start', server: leader });
+    expect(model.story?.done).to.equal(1);
+    expect(model.setback).to.contain(`does not ask you to resume server ${leader}`);
+    model.retryStep();
+    expect(showUntil(model, 3).world.views()[leader]?.condition).to.equal('stopped');
+  });
+
+  it('exercise 2: another write does not make up for a leader that was not stopped in time', () => {
+    const model = storyAt('q2', 5);
+    const server = leaderOf(model);
+    while (holdersOf(model, 'x=2') < 5) model.step();
+    model.act({ kind: 'request', server });
+    model.act(...stops(server));
+    expect(model.story?.done).to.equal(5);
+    expect(model.setback).to.contain(`does not ask you to write to server ${server}`);
+    model.retryStep();
+    expect(model.story?.done, 'the first figure stays saved').to.equal(5);
+    expect(holdersOf(showUntil(model, 10), 'x=2')).to.equal(0);
+  });
+
+  for (const done of [0, 1, 2, 3, 5, 6, 7, 8, 9]) {
+    it(`exercise 2: a follower that is stopped at step ${done + 1} is named, and the way back leads on`, () => {
+      const model = storyAt('q2', done);
+      const follower = model.world
+        .views()
+        .findIndex((view) => view.condition === 'running' && view.role !== 'leader');
+      model.act(...stops(follower));
+      expect(model.setback).to.contain(`does not ask you to stop server ${follower}`);
+      model.retryStep();
+      expect(model.story?.done).to.equal(done);
+      expect(holdersOf(showUntil(model, 10), 'x=3')).to.equal(5);
+    });
+  }
+
+  it('a step counts only in the branch in which it was done', () => {
+    const model = storyAt('q3', 1);
+    model.act(...stops((leaderOf(model) + 1) % 5), { kind: 'pause', server: leaderOf(model) });
+    model.retryStep();
+    showUntil(model, 2).goTo(0);
+    expect(model.story?.done).to.equal(1);
+    expect(model.setback).to.contain('pause server');
+    model.goTo(1);
+    expect(model.story?.done).to.equal(2);
+    expect(model.setback).to.equal(undefined);
   });
 
   it('exercise 2: neither a read nor a refused write is taken for the write', () => {

@@ -269,6 +269,11 @@ describe('the exercises, played to their ends in Chromium', function () {
     const leader = await reader.leader();
     for (const step of [1, 2, 3]) await reader.on((leader + step) % 5, 'Stop');
     expect(await page.locator('.story').innerText()).to.contain('The leader still runs');
+    await reader.on(leader, 'Stop');
+    await reader.on(leader, 'Resume');
+    expect(await page.locator('.story').innerText())
+      .to.contain(`does not ask you to resume server ${leader}`)
+      .and.contain('Step 2 of');
     await reader.press('Go back and try again');
     expect((await reader.figure()).servers.filter(isDown)).to.deep.equal([]);
     await page.close();
