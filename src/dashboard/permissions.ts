@@ -25,3 +25,14 @@ export function writablePath(of: NameSpace, path: string): string | undefined {
   const below = grants.map(({ prefix }) => prefix).filter((prefix) => prefix.startsWith(path));
   return mayWrite ? path : [path, ...below].find((name) => isGranted(grants, 'write', of, name));
 }
+
+/**
+ * Undefined if the viewer may read all of the path. Otherwise a granted prefix that covers one of the names, and
+ * preferably a writable one.
+ */
+export function narrowerPrefix(of: NameSpace, path: string, names: readonly string[]): string | undefined {
+  const { grants = [] } = permissions.value ?? {};
+  if (!isLimited.value || isGranted(grants, 'read', of, path)) return undefined;
+  const covering = grants.filter((grant) => names.some((name) => isGranted([grant], 'read', of, name)));
+  return (covering.find(({ right }) => right === 'write') ?? covering[0])?.prefix;
+}

@@ -1,6 +1,7 @@
 import type { JSX } from 'preact';
 import { joined, lineText, pauseMs } from '../../protocol/activityLines.js';
 import { authorText, isAttributed } from '../../protocol/authors.js';
+import { escapedName } from '../../protocol/binaryNames.js';
 import { AuthorCell, Table } from '../data/parts.js';
 import { clockTime } from '../format.js';
 import { COLORED_KINDS, type Row } from './activityChart.js';
@@ -12,12 +13,27 @@ const AUTHORS_MAX = 10;
 interface Props {
   readonly label: string;
   readonly rows: readonly Row[];
+  /** The prefix to which choosing this row narrows the list, if it does not plan a revert. */
+  readonly narrowerOf: (row: Row) => string | undefined;
   readonly onChoose: (row: Row) => void;
 }
 
-export function ChangeTable({ label, rows, onChoose }: Props): JSX.Element | null {
+export function ChangeTable({ label, rows, narrowerOf, onChoose }: Props): JSX.Element | null {
   const action =
     label === 'Changes' ? () => 'Plan a revert' : (row: Row) => `Plan a revert of ${authorText(row.author)}`;
+  const buttonOf = (row: Row): JSX.Element => {
+    const narrower = narrowerOf(row);
+    const narrowing = narrower === undefined ? undefined : `Show only ${escapedName(narrower)}`;
+    return (
+      <button
+        type="button"
+        aria-label={`${narrowing ?? action(row)}: ${lineText(row.of, row)}`}
+        onClick={() => onChoose(row)}
+      >
+        {narrowing ?? 'Plan a revert'}
+      </button>
+    );
+  };
   return rows.length === 0 ? null : (
     <>
       <h3>{label}</h3>
@@ -37,15 +53,7 @@ export function ChangeTable({ label, rows, onChoose }: Props): JSX.Element | nul
             <AuthorCell {...row} />
             <td>{periodOf(row)}</td>
             <td data-label="Revision before">{row.before}</td>
-            <td>
-              <button
-                type="button"
-                aria-label={`${action(row)}: ${lineText(row.of, row)}`}
-                onClick={() => onChoose(row)}
-              >
-                Plan a revert
-              </button>
-            </td>
+            <td>{buttonOf(row)}</td>
           </tr>
         ))}
       </Table>

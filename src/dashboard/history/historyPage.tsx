@@ -12,7 +12,9 @@ import { ChangeTable, latestWork } from './changeTable.js';
 import { findRevisions } from './rowRevisions.js';
 import { revertStore } from '../data/reverts.js';
 import { RevertPanel, type Target } from './revertPanel.js';
+import type { Scope } from '../../revert/plan.js';
 import { filterForAuthor } from '../../revert/selection.js';
+import { narrowerPrefix } from '../permissions.js';
 import { withCluster } from '../store.js';
 
 /** A summary may read the whole history. */
@@ -60,7 +62,7 @@ export function HistoryPage({ initialFilter }: { readonly initialFilter: string 
               onInput={(note) => setFilter({ ...filter, note })}
             />
           </div>
-          <Changes prefix={prefix} filter={filter} show={show} />
+          <Changes prefix={prefix} filter={filter} show={show} setPrefix={setPrefix} />
         </>
       ) : (
         <RevertPanel key={target.to} target={target} show={show} />
@@ -73,10 +75,12 @@ function Changes({
   prefix,
   filter,
   show,
+  setPrefix,
 }: {
   readonly prefix: string;
   readonly filter: Readonly<Record<'author' | 'note', string>>;
   readonly show: (target: Target) => void;
+  readonly setPrefix: (prefix: string) => void;
 }): JSX.Element {
   const [limit, setLimit] = useState(BURSTS);
   const query = { prefix, author: filter.author.trim(), note: filter.note.trim() };
@@ -91,8 +95,14 @@ function Changes({
   const rows = all.flatMap((lines) => newestLines(lines, limit)).sort((a, b) => b.before - a.before);
   const isCut = rows.length < all.flat().length;
   const burstsOf = ({ of, parts }: Row): Row[] => parts.map((part) => ({ of, ...part, parts: [part] }));
-  const onChoose = (row: Row): void =>
-    show(targetOf(row, prefix, spaces.find(({ of }) => of === row.of)?.value?.bursts ?? []));
+  // A plan reads one prefix. If a row spans several prefixes of the token, the list must be narrowed first.
+  const narrowerOf = (row: Row): string | undefined =>
+    narrowerPrefix(row.of, scopeOf(row, prefix).name, row.names);
+  const onChoose = (row: Row): void => {
+    const narrower = narrowerOf(row);
+    if (narrower !== undefined) setPrefix(narrower);
+    else show(targetOf(row, prefix, spaces.find(({ of }) => of === row.of)?.value?.bursts ?? []));
+  };
   const isLoading = spaces.some(({ value, problem }) => (value ?? problem) === undefined);
   return (
     <>
@@ -100,8 +110,13 @@ function Changes({
         <Problem key={of} text={problem && `Cannot read the history of ${of}: ${problem}`} />
       ))}
       {rows.length > 0 && <ActivityChart rows={rows.flatMap(burstsOf)} onChoose={onChoose} />}
-      <ChangeTable label="Latest work of each author" rows={latestWork(all.flat())} onChoose={onChoose} />
-      <ChangeTable label="Changes" rows={rows} onChoose={onChoose} />
+      <ChangeTable
+        label="Latest work of each author"
+        rows={latestWork(all.flat())}
+        narrowerOf={narrowerOf}
+        onChoose={onChoose}
+      />
+      <ChangeTable label="Changes" rows={rows} narrowerOf={narrowerOf} onChoose={onChoose} />
       {rows.length === 0 && (
         <p class="muted">{isLoading ? 'Loading…' : 'The history has no changes here.'}</p>
       )}
@@ -141,18 +156,22 @@ function HistoryEnd({
   ) : null;
 }
 
-/** The changes of the row, in the narrowest scope that covers them. */
-function targetOf(row: Row, filter: string, bursts: readonly Burst[]): Target {
-  const { of, names, folder, before } = row;
+/** The narrowest scope that covers the changes of a row. */
+function scopeOf({ of, names, folder }: Row, filter: string): Scope {
   const isPrefix = names.length > 1 || isAttributesEntry(names.join());
   const prefix = filter.startsWith(folder) ? filter : folder;
-  const scope = {
+  return {
     of,
     name: isPrefix ? prefix : names.join(),
     isPrefix,
     isSuggested: true,
     deletesNewer: true,
   };
+}
+
+function targetOf(row: Row, filter: string, bursts: readonly Burst[]): Target {
+  const { of, before } = row;
+  const scope = scopeOf(row, filter);
   return {
     ...scope,
     findRevisions: () => findRevisions(revertStore(), scope, row, bursts),
