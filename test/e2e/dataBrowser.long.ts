@@ -686,6 +686,61 @@ describe('the data browser of the dashboard', function () {
       .and.not.have.property('ttl_ms');
   });
 
+  for (const { seen, isDeleted } of [
+    { seen: 'an earlier revision', isDeleted: false },
+    { seen: 'no revision, on an older page of a deleted key', isDeleted: true },
+  ])
+    it(`does not restore over an expiring key if the user has seen ${seen}`, async () => {
+      await keepHistory();
+      const key = `app-a/unseen-${isDeleted}`;
+      // One more than a page of versions.
+      for (let value = 0; value <= 20; value += 1) await write({ key, value });
+      if (isDeleted) await write({ key, delete: true });
+      const tab = await openAs(LIMITED);
+      await open(`keys?name=${key}`, tab);
+      await button('Older versions', tab).click();
+      await button('Older versions', tab).waitFor({ state: 'detached' });
+      // A limited token polls. Once a poll of the record hangs, the page cannot learn of the lock.
+      await new Promise((resolve, reject) => void tab.route(/\/ui\/record\?/, resolve).catch(reject));
+      await write({ key, value: 'lock', ttl_ms: 600_000 });
+      await button(/^Restore revision/, tab)
+        .last()
+        .click();
+      await sees(/Cannot restore|Restored revision/, tab);
+      expect(await stored('keys', key)).to.include({ value: 'lock', ttl_ms: 600_000 });
+      await sees('Cannot restore', tab);
+      await write({ key, delete: true });
+      await tab.context().close();
+    });
+
+  it('filters the history by the author anonymous', async () => {
+    const cluster = await Cluster.start(1, {
+      flags: ['--tokens', temporaryFile('tokens', `${TOKENS}write *\n`)],
+      startMs: LONG_TIMEOUT_MS,
+    });
+    await cluster.leader(LONG_TIMEOUT_MS);
+    const openOrigin = `http://localhost:${cluster.port(0)}`;
+    for (const { path, token, body } of [
+      { path: '/history/keep', token: PEER, body: { keys_bytes: 1_000_000 } },
+      { path: '/transactions', token: WRITER, body: { steps: [{ key: 'signed', value: 1 }] } },
+      { path: '/transactions', token: undefined, body: { steps: [{ key: 'nameless', value: 1 }] } },
+    ]) {
+      const headers = {
+        'Content-Type': 'application/json',
+        ...(token && { Authorization: `Bearer ${token}` }),
+      };
+      const reply = await fetch(openOrigin + path, { method: 'POST', headers, body: JSON.stringify(body) });
+      expect(reply.ok, await reply.text()).to.equal(true);
+    }
+    const tab = await openAs(WRITER);
+    await tab.goto(`${openOrigin}/ui/#history`);
+    await sees('signed created', tab);
+    await tab.getByLabel('Filter by author').fill('anonymous');
+    await tab.getByText('signed created').first().waitFor({ state: 'detached' });
+    expect(await tab.locator('tbody th').allTextContents()).to.deep.equal(['nameless created keys']);
+    await tab.context().close();
+  });
+
   it('does not remove an ignore rule, although its file is the only name of a burst', async () => {
     await send('PUT', '/files/ruled/.surfignore', Buffer.from('.env\n'));
     await open('history');
