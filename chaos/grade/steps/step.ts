@@ -131,10 +131,14 @@ export class StepResults {
       if (this.card.statusOf(id) === 'fail') this.provisional.delete(id);
   }
 
-  /** An assertion that does not count, or has failed for good, is not worth another attempt. */
+  /** An assertion that does not count, has failed for good, or is prevented by a final failure, is not worth another attempt. */
   private isProvisional(id: string, finding: Finding): boolean {
     const isOpen = !['notMeasured', 'fail'].includes(this.card.statusOf(id) ?? '');
-    return isFailure(finding) && !isProof(finding) && isOpen && this.stallRemark() !== undefined;
+    const isPrevented = ['notReached', 'fail'].includes(
+      this.card.statusOf(finding.mayFollowFrom ?? '') ?? '',
+    );
+    if (!isFailure(finding) || isProof(finding) || !isOpen || isPrevented) return false;
+    return this.stallRemark() !== undefined;
   }
 
   private enter(id: string, finding: Finding, isProvisional: boolean): void {
