@@ -185,7 +185,8 @@ export class GradingRun {
         const { totalMs } = this.stalls;
         this.repeatedMs += Math.max(0, lostMs - (totalMs - stalledBefore));
         stalledBefore = totalMs;
-        this.listener.onRepeat(stallMs);
+        if (stallMs > 0) this.listener.onRepeat(stallMs);
+        else this.listener.onStep(`${step.title} (again, because the leader changed)`);
       },
     });
     await this.card.drawDiagrams();

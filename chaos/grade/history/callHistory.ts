@@ -19,17 +19,22 @@ const RECORDED_METHODS = ['updatefile', 'getfileinfomap', 'tester_getversion', '
 
 /**
  * The calls to one cluster, as one history for each set of processes. The assignment needs no persistence, so a server
- * may forget everything when a process is killed or started.
+ * may forget everything when its process is started again.
  */
 export class CallHistory {
   private readonly byEpoch = new Map<number, Call[]>();
 
-  /** @param readEpoch returns a number that changes before a process is killed or started */
+  /** @param readEpoch returns a number that changes before a process is started */
   constructor(private readonly readEpoch: () => number) {}
 
   /** Each in the order of invocation. */
   get histories(): readonly (readonly Call[])[] {
     return [...this.byEpoch.values()];
+  }
+
+  /** The history since the latest start of a process. */
+  get current(): readonly Call[] {
+    return this.byEpoch.get(this.readEpoch()) ?? [];
   }
 
   /** Records a call that is being sent, and returns a function for its reply. */

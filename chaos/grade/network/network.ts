@@ -50,6 +50,7 @@ export class Network {
 
   /** Ends all cuts, and delivers all held messages. */
   heal(): void {
+    if (!this.links.some((link) => link.isDisturbed)) return;
     this.timeline.recordNetworkChange(0, 'let all calls pass again');
     for (const link of this.links) {
       link.isCut = false;

@@ -80,6 +80,10 @@ export class PeerLink extends TcpProxy {
     this.callee = to.id;
   }
 
+  get isDisturbed(): boolean {
+    return this.isCut || this.holding !== undefined;
+  }
+
   get hasHeld(): boolean {
     return this.held.length > 0;
   }

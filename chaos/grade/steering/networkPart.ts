@@ -1,5 +1,5 @@
 import type { GradingRun, SteeringOutcome } from '../gradingRun.js';
-import { NO_TIME_FOR_NETWORK, type Finding } from '../scorecard.js';
+import { NO_TIME_FOR_NETWORK, type Finding, type Proof } from '../scorecard.js';
 import { RpcHarness } from '../steps/rpcHarness.js';
 import { provedIf, type Harness, type Step } from '../steps/step.js';
 import { Excerpt } from '../timeline/excerpt.js';
@@ -12,7 +12,7 @@ const UNCOUNTED_MS = 50_000;
 /** Servers that fail one of these would fail the scenarios for the same reason. */
 const PREREQUISITES = ['nothing-lost', 'cut-stands-still', 'cut-update-waits'];
 
-/** Does not offer the proofs of its history, which would fail assertions of the other parts. */
+/** Of the proofs in its history, it offers only the loss of an acknowledged update to the other parts. */
 interface ScenarioHarness extends Harness {
   readonly servers: RpcHarness;
   close(): Promise<void>;
@@ -25,7 +25,7 @@ interface ScenarioHarness extends Harness {
  *
  * @param latestEnd by `performance.now()`
  * @param blocker an assertion without which no scenario can be steered, if it has not passed
- * @returns what `--best-of` must know to compare runs, which is nothing if the part has no points
+ * @returns what `--best-of` must know to compare runs, which is only a lost update if the part has no points
  */
 export async function playNetworkPart(
   run: GradingRun,
@@ -52,7 +52,8 @@ export async function playNetworkPart(
   }
   const statuses = counts ? wanted.map(({ assertionId }) => run.card.statusOf(assertionId)) : [];
   return {
-    hasProvedFailure: statuses.includes('fail'),
+    hasProvedFailure:
+      statuses.includes('fail') || (failed === undefined && run.card.statusOf('nothing-lost') === 'fail'),
     isOutOfTime: statuses.includes('notMeasured') && endsAt - performance.now() < SCENARIO_MS,
   };
 }
@@ -63,11 +64,8 @@ async function prepare(run: GradingRun, { assertionId, size }: NetworkScenario):
     filePrefix: `${assertionId}-`,
   });
   const { cluster } = servers;
-  const reset = (): Promise<void> => {
-    cluster.network.heal();
-    return servers.reset();
-  };
-  return { servers, cluster, reset, close: () => servers.close() };
+  const findProofs = (): Proof[] => servers.findProofs().filter(([id]) => id === 'nothing-lost');
+  return { servers, cluster, findProofs, reset: () => servers.reset(), close: () => servers.close() };
 }
 
 function stepOf(scenario: NetworkScenario, run: GradingRun, endsAt: number): Step<ScenarioHarness> {
@@ -77,12 +75,16 @@ function stepOf(scenario: NetworkScenario, run: GradingRun, endsAt: number): Ste
     assertionIds: [id],
     async perform({ servers, cluster: { network } }, results) {
       const steering = new Steering(servers, () => run.hasEnded || performance.now() > endsAt);
-      const played = scenario.play(steering, network).catch(async (error: unknown) => {
-        const reason = reasonOf(error);
-        network.heal();
-        await steering.abandon().catch(reasonOf);
-        return reason;
-      });
+      // The audit comes before the verdict, because a loss fails the scenario too.
+      const played = scenario.play(steering, network).then(
+        (violation) => servers.audit().then(() => violation),
+        async (error: unknown) => {
+          const reason = reasonOf(error);
+          network.heal();
+          await steering.abandon().catch(reasonOf);
+          return reason;
+        },
+      );
       const outcome: Violation | string | undefined = await withinTime(played, endsAt - performance.now());
       const allowsStaleReads = run.options.consistency === 'eventual';
       // A wrong answer of a hook says nothing about the rule of this scenario.

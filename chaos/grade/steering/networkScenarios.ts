@@ -58,12 +58,12 @@ const higherTerm: NetworkScenario = {
     const violation = await awaitStepDown(steering, a, second, network.link(a, second));
     if (violation !== undefined) return violation;
     // A first leader that has stepped down early comes back as a candidate, and causes another election.
-    const auditLeader = async (): Promise<Subject> => {
+    const findLeader = async (): Promise<Subject> => {
       const elected = await steering.elect([b, c]);
-      await steering.audit(elected);
+      await steering.put(elected);
       return elected;
     };
-    const leader = await auditLeader().catch(auditLeader);
+    const leader = await findLeader().catch(findLeader);
     network.heal();
     network.isolate(leader);
     const third = await steering.elect([a, leader === b ? c : b]);
@@ -95,7 +95,7 @@ const lateVotes: NetworkScenario = {
     if ((await c.leads()) !== true) return undefined;
     network.heal();
     // A candidate that is still in the term of the vote may count it. It is then deposed, and answers with a fault.
-    await steering.audit(c).catch((error: unknown) => {
+    await steering.readAndWrite(c).catch((error: unknown) => {
       if (!(error instanceof StepEnded)) throw error;
     });
     return undefined;
@@ -118,7 +118,7 @@ const repeatedAppend: NetworkScenario = {
       throw new StepEnded(`server ${a.id} sent server ${b.id} no HTTP request that could be repeated`);
     await steering.restore(c);
     const leader = await steering.elect();
-    await steering.audit(leader);
+    await steering.readAndWrite(leader);
     await steering.inspect(leader === b ? c : b, leader, file);
     return undefined;
   },
@@ -142,7 +142,6 @@ const lateAnswer: NetworkScenario = {
     await steering.lookAtWaiting(a);
     await steering.crash(a);
     await steering.restore(c);
-    await steering.audit(await steering.elect());
     return undefined;
   },
 };

@@ -15,6 +15,21 @@ const MISSED_UPDATES = 10;
 /** More than the entries that the next two leaders append. */
 export const UNCOMMITTED_UPDATES = 10;
 
+/** A majority that is up has not thereby accepted an update. The pause keeps the old leader from passing it on in time. */
+const returningMajority: Scenario = {
+  title: 'The majority returns while a crashed leader with a waiting update is paused',
+  async play(steering) {
+    const [a, b, c] = await steering.begin();
+    await steering.crash(b, c);
+    await steering.leaveWaiting(a, 1);
+    await steering.crash(a);
+    await steering.whilePaused(a, async () => {
+      await steering.restore(b, c);
+      await steering.put(await steering.elect());
+    });
+  },
+};
+
 /** Comparing logs, counting votes and replies, keeping the log, and the first read of a leader. */
 const staleCandidate: Scenario = {
   title: 'A server that missed updates campaigns first',
@@ -25,7 +40,7 @@ const staleCandidate: Scenario = {
     await steering.crash(a);
     await steering.restore(c);
     const leader = await steering.favour(c);
-    await steering.audit(leader);
+    await steering.readAndWrite(leader);
     await replaceLeader(steering, leader, a);
   },
 };
@@ -46,7 +61,7 @@ const formerLeader: Scenario = {
     await steering.restore(a);
     const third = await steering.favour(a);
     await steering.inspect(a, third, file);
-    await steering.audit(third);
+    await steering.readAndWrite(third);
     await replaceLeader(steering, third, second);
   },
 };
@@ -63,7 +78,6 @@ const laggingFollower: Scenario = {
     await steering.put(a);
     const leader = await replaceLeader(steering, a, b);
     await steering.inspect(leader === b ? c : b, leader, ...missed.slice(0, 3));
-    await steering.audit(leader);
   },
 };
 
@@ -84,7 +98,6 @@ const sameTerm: Scenario = {
     const file = await steering.put(third);
     await steering.restore(second);
     await steering.inspect(second, third, file);
-    await steering.audit(third);
   },
 };
 
@@ -106,7 +119,7 @@ const unknownOutcome: Scenario = {
     await steering.leaveWaiting(second, 1);
     await steering.crash(second);
     await steering.restore(a, voter);
-    await steering.audit(await steering.elect());
+    await steering.readAndWrite(await steering.elect());
   },
 };
 
@@ -128,7 +141,6 @@ const uncheckedEntry: Scenario = {
     const third = await replaceLeader(steering, second, second);
     await steering.restore(a);
     await steering.inspect(a, third, file);
-    await steering.audit(third);
   },
 };
 
@@ -148,7 +160,15 @@ const secondLeadership: Scenario = {
 
 /** By the number of servers, the most telling first. */
 export const scenarios: Readonly<Record<3 | 5, readonly Scenario[]>> = {
-  3: [staleCandidate, formerLeader, laggingFollower, sameTerm, unknownOutcome, uncheckedEntry],
+  3: [
+    returningMajority,
+    staleCandidate,
+    formerLeader,
+    laggingFollower,
+    sameTerm,
+    unknownOutcome,
+    uncheckedEntry,
+  ],
   5: [secondLeadership],
 };
 
@@ -189,18 +209,18 @@ export function randomElections(prng: Prng, goesOn: () => boolean): Scenario {
         );
         leader = await steering.favour(candidate);
         await steering.inspect(prng.pick(steering.up), leader);
-        await steering.audit(leader);
+        await steering.readAndWrite(leader);
       } while (goesOn());
     },
   };
 }
 
-/** Crashes the leader at once, so that only its last majority knows what it has committed, and audits the next one. */
+/** Crashes the leader at once, so that only its last majority knows what it has committed, and asks the next one. */
 async function replaceLeader(steering: Steering, leader: Subject, crashed: Subject): Promise<Subject> {
   await steering.crash(leader);
   await steering.restore(crashed);
   const next = await steering.elect();
-  await steering.audit(next);
+  await steering.readAndWrite(next);
   return next;
 }
 
@@ -229,5 +249,5 @@ export async function leadAgain(
   await steering.lookAtWaiting(former);
   await steering.crash(former, holder);
   await steering.restore(...steering.servers.filter((server) => server !== former && server !== holder));
-  await steering.audit(await steering.elect());
+  await steering.readAndWrite(await steering.elect());
 }

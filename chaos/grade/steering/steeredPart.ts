@@ -13,7 +13,7 @@ const MARGIN_MS = 3_000;
 /** No scenario starts with less time than this. */
 export const SCENARIO_MS = 5_000;
 /** No random round starts after this time of the run, or after this time of random rounds. */
-const RANDOM_MS = { until: 154_000, most: 15_000 };
+const RANDOM_MS = { until: 174_000, most: 15_000 };
 /** A later run of `--best-of` needs this much more than its duration, because its last step must be sure to fit. */
 const RERUN_MARGIN_MS = 15_000;
 
@@ -71,7 +71,7 @@ export class SteeredPart {
       for (const scenario of list) {
         if (this.isDecided) return;
         run.listener.onStep(scenario.title);
-        this.judge(scenario, harness, await this.attempt(scenario, steering));
+        this.judge(scenario, harness, await this.attempt(scenario, steering, harness));
         await run.card.drawDiagrams();
       }
     });
@@ -94,11 +94,15 @@ export class SteeredPart {
   }
 
   /** @returns why the scenario was not played to its end */
-  private async attempt(scenario: Scenario, steering: Steering): Promise<string | undefined> {
+  private async attempt(
+    scenario: Scenario,
+    steering: Steering,
+    harness: RpcHarness,
+  ): Promise<string | undefined> {
     const leftMs = this.endsAt - performance.now();
     if (leftMs < SCENARIO_MS) return OUT_OF_TIME;
     const played = scenario.play(steering).then(
-      () => undefined,
+      () => harness.audit().then(() => undefined),
       async (error: unknown) => {
         const reason = reasonOf(error);
         if (error instanceof ClusterError) this.cannotStart = true;

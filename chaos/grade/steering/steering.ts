@@ -37,6 +37,8 @@ export class Steering {
   private shortestElectionMs = Infinity;
   /** The files of this scenario whose updates were left waiting: the latest group first, each in its order. */
   private waiting: File[] = [];
+  /** The answers to the latest group of them. */
+  private answers: Promise<unknown> | undefined;
 
   constructor(
     private readonly harness: RpcHarness,
@@ -79,7 +81,7 @@ export class Steering {
       await this.awaitHeartbeat();
       for (const file of this.waiting.slice(0, INSPECTED_FILES))
         await Promise.all(this.servers.map((server) => server.version(file)));
-      await this.audit(await this.elect());
+      await this.harness.audit();
     } finally {
       this.crashed.clear();
       await this.harness.reset();
@@ -120,11 +122,18 @@ export class Steering {
     this.requireTime();
     const files = Array.from({ length: count }, () => this.harness.newFile());
     if (known !== undefined) void leader.update(known, 2, ['second'], WAITING_MS);
-    for (const file of files) void leader.update(file, 1, ['waits'], WAITING_MS);
+    this.answers = Promise.all(files.map((file) => leader.update(file, 1, ['waits'], WAITING_MS)));
     // The limit on calls may have delayed the updates, and then delays this call too.
     await leader.leads();
     await sleep(APPEND_MS * this.harness.allowance);
     this.waiting.unshift(...files);
+  }
+
+  /** Pauses a server during some moves, and then gives it time to answer the updates that were left waiting. */
+  async whilePaused(server: Subject, moves: () => Promise<unknown>): Promise<void> {
+    await this.harness.cluster.pause(server.id);
+    await moves().finally(() => this.harness.cluster.resume(server.id));
+    await Promise.race([this.answers, sleep(CATCH_UP_MS * this.allowance)]);
   }
 
   async awaitHeartbeat(): Promise<void> {
@@ -171,7 +180,7 @@ export class Steering {
   }
 
   /** Reads at a new leader before it has been asked to write, writes a file, and reads again. */
-  async audit(leader: Subject): Promise<void> {
+  async readAndWrite(leader: Subject): Promise<void> {
     // Without an empty entry, a correct leader may answer the first read only after the next update.
     await Promise.race([leader.map(), this.awaitHeartbeat()]);
     await this.put(leader);

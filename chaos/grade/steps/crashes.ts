@@ -249,12 +249,12 @@ export const leaderCrash: Step = {
 async function survives(
   harness: RpcHarness,
   results: StepResults,
-  next: Subject,
+  elected: Subject,
   file: string,
   written: Reply,
 ): Promise<void> {
   // An entry of the old term may only be committed with the first one of the new term.
-  const { reply: other } = await harness.writeAndLook(next, 'first of the new leader');
+  const { leader: next, reply: other } = await harness.writeAndLook(elected, 'first of the new leader');
   const version = await next.version(file);
   const reply = await next.update(file, 2, ['after the crash']);
   const problem =

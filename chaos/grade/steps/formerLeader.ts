@@ -38,9 +38,6 @@ export async function deposeLeader(harness: RpcHarness, results: StepResults, ol
   await cluster.resume(old.id);
   if (id === undefined) return;
   const checks = new RoleChecks(harness, results, old);
-  const next = harness.subject(id);
-  await checkCatchUp(harness, checks, next, 'a deposed leader');
+  await checkCatchUp(harness, checks, harness.subject(id), 'a deposed leader');
   if ((await old.leads()) === false) await checks.refuses('a deposed leader');
-  await harness.writeAndLook(next, 'after a deposed leader');
-  await next.map();
 }

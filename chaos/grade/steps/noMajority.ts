@@ -184,19 +184,21 @@ async function ending(
     );
     return;
   }
+  const restoredAt = performance.now();
   await back?.call('restore');
   const since = performance.now();
   const limitMs = ELECTION_MS * harness.allowance;
   await Promise.race([Promise.all(waiting.map(({ promise }) => promise)), sleep(limitMs)]);
   const ms = Math.round(performance.now() - since);
   const [later = leader.id] = await harness.leaders();
-  if (later !== leader.id)
+  const hasSameLeader = later === leader.id && !harness.wasLeaderReplaced(restoredAt);
+  if (!hasSameLeader)
     results.remark(
       'waiting-ends',
       `Server ${later} became the leader meanwhile, so the waiting calls are allowed to end in a fault.`,
     );
   for (const call of waiting) {
-    const problem = endProblem(harness, call, { file, stored, hasSameLeader: later === leader.id });
+    const problem = endProblem(harness, call, { file, stored, hasSameLeader });
     if (problem !== undefined)
       results.fail('waiting-ends', problem, provedIf(call.reply?.kind === 'value', call.reply));
   }

@@ -66,17 +66,17 @@ export const oldTerms: Step = {
     await restore([third, fourth, fifth]);
     const last = await harness.leader((id) => [third.id, fourth.id, fifth.id].includes(id));
     if (last === undefined) throw noneLed(harness, [third, fourth, fifth]);
-    await harness.writeAndLook(last.leader, 'c');
+    const { leader } = await harness.writeAndLook(last.leader, 'c');
     await sleep(SETTLE_MS);
-    const version = await last.leader.version(fileA);
+    const version = await leader.version(fileA);
     results.recordProofs();
     results.check(
       'old-terms',
       version === 1
         ? undefined
-        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has ${last.leader.latestVersionText}.`,
+        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${leader.id}, has ${leader.latestVersionText}.`,
       'An entry of an earlier term was committed, and survived the next change of leader.',
-      { rules: divergenceRules, cites: [...shown, last.leader.latest('tester_getversion')] },
+      { rules: divergenceRules, cites: [...shown, leader.latest('tester_getversion')] },
     );
   },
 };
@@ -97,10 +97,10 @@ async function leaveUncommitted(harness: RpcHarness, leader: Subject, file: stri
 async function checkHeldBack(
   harness: RpcHarness,
   results: StepResults,
-  leader: Subject,
+  elected: Subject,
   file: string,
 ): Promise<void> {
-  const { file: other, reply } = await harness.writeAndLook(leader, 'c');
+  const { leader, file: other, reply } = await harness.writeAndLook(elected, 'c');
   if (reply.kind !== 'value') throw unacknowledged(other, leader, reply);
   if ((await leader.version(file)) === 1)
     results.pass(

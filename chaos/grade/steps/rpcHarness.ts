@@ -8,7 +8,7 @@ import { excerptOf } from '../history/evidence.js';
 import { findEarlyAnswer, findProofs } from '../history/proofs.js';
 import type { Proof } from '../scorecard.js';
 import { CallLimit } from '../subject/callLimit.js';
-import { asTruth, replyText, updateSays, type Reply } from '../subject/reply.js';
+import { asTruth, entriesOf, replyText, updateSays, type Reply } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
 import type { Trace } from '../timeline/trace.js';
@@ -21,6 +21,8 @@ export const ELECTION_MS = 5_000;
 export const NO_LEADER_MS = 2_500;
 const POLL_INTERVAL_MS = 80;
 const SETTLED_MS = 150;
+/** How many leaders in a row are asked to write a file. */
+const LEADERS_MAX = 3;
 
 /** A precondition for the rest of a step was not met. */
 export class StepEnded extends Error {
@@ -119,15 +121,52 @@ export class RpcHarness {
     return `${this.filePrefix}${this.files}.txt`;
   }
 
-  /** Writes a new file and asks for its version. A leader that shows it must show all that was committed before. */
+  /**
+   * Writes a new file and asks for its version. A leader that shows it must show all that was committed before. If an
+   * election has replaced the leader, the next one is asked, and returned.
+   */
   async writeAndLook(
     leader: Subject,
     hash: string,
-  ): Promise<{ readonly file: string; readonly reply: Reply }> {
+    leadersLeft = LEADERS_MAX,
+  ): Promise<{ readonly leader: Subject; readonly file: string; readonly reply: Reply }> {
+    const since = performance.now();
     const file = this.newFile();
     const reply = await leader.update(file, 1, [hash]);
     await leader.version(file);
-    return { file, reply };
+    const next = leader.replacedAt > since && leadersLeft > 1 ? await this.leader() : undefined;
+    if (next === undefined) return { leader, file, reply };
+    // The step goes on, so this election excuses no later failure.
+    leader.replacedAt = -Infinity;
+    return this.writeAndLook(next.leader, hash, leadersLeft - 1);
+  }
+
+  wasLeaderReplaced(since: number): boolean {
+    return this.subjects.some(({ replacedAt }) => replacedAt > since);
+  }
+
+  /**
+   * Makes a leader show all updates that these processes have acknowledged, so that the history proves any loss. Crashed
+   * servers are restored only if the others are no majority, because one of them may hold the last copy of an update.
+   *
+   * @returns whether a leader has acknowledged the audit's own update
+   */
+  async audit(): Promise<boolean> {
+    const acknowledged = updatesIn(this.history.current).filter(({ outcome }) => outcome === 'applied');
+    const running = this.subjects.filter(({ id }) => this.cluster.process(id)?.isRunning === true);
+    if (acknowledged.length === 0 || running.length < this.majority) return false;
+    this.cluster.network.heal();
+    const states = await Promise.all(running.map((subject) => subject.isCrashed()));
+    const crashed = running.filter((_, place) => states[place] !== false);
+    if (running.length - crashed.length < this.majority)
+      await Promise.all(crashed.map((subject) => subject.call('restore')));
+    const found = await this.leader(undefined, 2 * ELECTION_MS * this.allowance);
+    if (found === undefined) return false;
+    const { leader, reply } = await this.writeAndLook(found.leader, 'audit');
+    if (updateSays(reply) !== 'applied') return false;
+    if (entriesOf(await leader.map()) === undefined)
+      for (const { file } of acknowledged) if ((await leader.version(file)) === undefined) break;
+    return true;
   }
 
   findProofs(): Proof[] {
@@ -200,6 +239,7 @@ export class RpcHarness {
   async reset(): Promise<void> {
     this.losses = [];
     this.noLeaderReason = undefined;
+    this.cluster.network.heal();
     await this.cluster.killAll();
   }
 

@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { ClusterError } from '../../cluster/cluster.js';
+import { electionAssertions } from '../assertions/election.js';
 import { replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { AssertionResult } from '../score.js';
 import { STALL_REMARK, type Finding, type Proof, type Scorecard } from '../scorecard.js';
@@ -12,6 +13,7 @@ const ERRORS_MAX = 6;
 const ATTEMPTS_MAX = 3;
 /** Servers that use this share of the processors leave too little for the grader. */
 const BUSY_SHARE = 0.75;
+const ELECTION_REMARK = 'An election replaced the leader during this step.';
 
 /** A cluster, with the operations that steps perform on it. */
 export interface Harness {
@@ -20,6 +22,10 @@ export interface Harness {
   reset(): Promise<void>;
   /** The failures that the calls so far prove, by assertion, if the harness keeps a history of them. */
   findProofs?(): readonly Proof[];
+  /** Adds the calls to its history that prove any loss of an acknowledged update. Returns whether a leader still takes updates. */
+  audit?(): Promise<boolean>;
+  /** Whether a call has failed since this moment because an election had replaced the leader. */
+  wasLeaderReplaced?(since: number): boolean;
 }
 
 /** Checks some assertions with one cluster. */
@@ -59,6 +65,7 @@ export class StepResults {
   /** The assertion that failed last in this attempt. */
   lastFailedId: string | undefined;
   private readonly remarks = new Map<string, string[]>();
+  private readonly since = performance.now();
 
   constructor(
     private readonly card: Scorecard,
@@ -68,6 +75,11 @@ export class StepResults {
     /** The assertions whose results were provisional in the previous attempt: only these are checked again. */
     private readonly open: ReadonlyMap<string, AssertionResult> | undefined,
   ) {}
+
+  /** Whether this attempt has met a legal election. Servers that are known to lose their leader for no reason have no such excuse. */
+  get hasMetElection(): boolean {
+    return this.harness.wasLeaderReplaced?.(this.since) === true && this.card.statusOf('stable') !== 'fail';
+  }
 
   pass(id: string, summary: string): void {
     this.record(id, { status: 'pass', summary, details: [] });
@@ -138,16 +150,19 @@ export class StepResults {
       this.card.statusOf(finding.mayFollowFrom ?? '') ?? '',
     );
     if (!isFailure(finding) || isProof(finding) || !isOpen || isPrevented) return false;
-    return this.stallRemark() !== undefined;
+    const judgesElections = finding.status === 'fail' && electionAssertions.some((each) => each.id === id);
+    return this.stallRemark() !== undefined || (this.hasMetElection && !judgesElections);
   }
 
   private enter(id: string, finding: Finding, isProvisional: boolean): void {
     const remarks = [...(this.remarks.get(id) ?? [])];
     const before = this.open?.get(id);
     if (isFailure(finding)) {
-      if (isProvisional) remarks.push(this.stallRemark() ?? STALL_REMARK);
+      if (isProvisional) remarks.push(this.stallRemark() ?? ELECTION_REMARK);
     } else if (before !== undefined && isFailure(before))
-      remarks.push(`In an earlier attempt, during which the machine stalled: ${before.summary}`);
+      remarks.push(
+        `In an earlier attempt, during which the machine stalled or the leader changed: ${before.summary}`,
+      );
     if (isProvisional) this.provisional.set(id, { ...finding, remarks });
     else this.card.record(id, { ...finding, remarks });
   }
@@ -198,7 +213,8 @@ function isProof({ provedBy }: Finding): boolean {
 /**
  * Performs a step; whatever happens, each of its assertions gets a result. Servers that were starved of CPU lose their
  * leader, or answer late, through no fault of their own, so a failure after a stall of the machine is retried with new
- * processes. A stall never excuses a proved failure.
+ * processes. So is a failure after a legal election; if the last attempt meets one too, and its winner takes updates, the
+ * assertion is not measured. Neither excuses a proved failure. Each attempt ends with the audit of all acknowledged updates.
  */
 export async function performStep<W extends Harness>(
   step: Step<W>,
@@ -207,6 +223,7 @@ export async function performStep<W extends Harness>(
   retryPolicy: RetryPolicy,
 ): Promise<void> {
   let provisional: StepResults['provisional'] | undefined;
+  let isInconclusive = false;
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
     const since = performance.now();
     const usedMs = harness.cluster.processorMs();
@@ -218,6 +235,10 @@ export async function performStep<W extends Harness>(
     const results = new StepResults(card, harness, stallRemark, provisional);
     harness.cluster.trace.restart();
     await perform(step, harness, results);
+    const { hasMetElection } = results;
+    const takesUpdates =
+      (hasMetElection || card.canFail('nothing-lost')) && (await harness.audit?.()) === true;
+    isInconclusive = hasMetElection && takesUpdates;
     results.recordProofs();
     ({ provisional } = results);
     if (provisional.size === 0) return;
@@ -225,7 +246,10 @@ export async function performStep<W extends Harness>(
     retryPolicy.onRepeat(retryPolicy.stalledSince(since), performance.now() - since);
     await harness.reset();
   }
-  for (const [id, result] of provisional ?? []) card.record(id, result);
+  for (const [id, result] of provisional ?? []) {
+    const summary = `${ELECTION_REMARK} So this does not count: ${result.summary}`;
+    card.record(id, isInconclusive ? { status: 'notMeasured', summary, details: [], remarks: [] } : result);
+  }
 }
 
 /**

@@ -60,21 +60,21 @@ export const succession: Step = {
       );
     if (updateSays(written) !== 'applied') throw unacknowledged(file, first, written);
     await sleep(300);
-    const { reply: again } = await harness.writeAndLook(next.leader, 'after all');
-    const version = await next.leader.version(file);
+    const { leader, reply: again } = await harness.writeAndLook(next.leader, 'after all');
+    const version = await leader.version(file);
     const problem =
       version === 1
         ? updateSays(again) === 'unclear' && again.kind !== 'value'
-          ? `All servers were crashed and restored; an update at the leader, server ${next.leader.id}, then gave ${replyText(again)}.`
+          ? `All servers were crashed and restored; an update at the leader, server ${leader.id}, then gave ${replyText(again)}.`
           : undefined
-        : `"${file}" was acknowledged with version 1. All servers were crashed and restored, and the leader, server ${next.leader.id}, has ${next.leader.latestVersionText}.`;
+        : `"${file}" was acknowledged with version 1. All servers were crashed and restored, and the leader, server ${leader.id}, has ${leader.latestVersionText}.`;
     results.check(
       'keeps-all',
       problem,
       'All servers were crashed and restored, and the leader has what was acknowledged.',
       {
         isSafe: !showsLoss(version, again),
-        cites: version === 1 ? [again] : [written, next.leader.latest('tester_getversion')],
+        cites: version === 1 ? [again] : [written, leader.latest('tester_getversion')],
       },
     );
   },
@@ -117,6 +117,9 @@ export const killedLeaders: Step = {
       times.push(next.ms);
       leader = next.leader;
     }
+    // No audit is possible once the majority is gone.
+    await harness.audit();
+    leader = (await harness.leader((id) => !killed.includes(id)))?.leader ?? leader;
     await harness.cluster.kill(leader.id);
     killed.push(leader.id);
     const left = harness.subjects.filter(({ id }) => !killed.includes(id));

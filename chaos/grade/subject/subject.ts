@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { majorityOf } from '../../../src/raft/config.js';
 import { RpcClient, type RpcParameter } from '../../calls/rpcClient.js';
 import { OWN_CALL_MS } from '../../calls/server.js';
 import type { ServerAddress } from '../../../src/config/clusterFile.js';
 import { isHook } from '../history/answers.js';
 import type { CallHistory } from '../history/callHistory.js';
-import { GRADER, type Timeline } from '../timeline/timeline.js';
+import { conditionsAt, GRADER, type Timeline } from '../timeline/timeline.js';
 import type { CallLimit } from './callLimit.js';
 import { asTruth, asVersion, replyText, type Reply } from './reply.js';
 import { recordCall } from './rpcCalls.js';
@@ -24,6 +25,8 @@ export const MISSING_FILE = 'never written.txt';
  */
 export class Subject {
   readonly id: number;
+  /** When a call last failed because this server had lost its leadership in an election, by `performance.now()`. */
+  replacedAt = -Infinity;
   private readonly latestReplies = new Map<string, Reply>();
 
   constructor(
@@ -64,11 +67,11 @@ export class Subject {
     hashList: readonly (string | number)[],
     timeoutMs = MAJORITY_CALL_MS * this.allowance,
   ): Promise<Reply> {
-    return this.call('updatefile', [file, version, hashList], timeoutMs);
+    return this.askLeader('updatefile', [file, version, hashList], timeoutMs);
   }
 
   map(timeoutMs = MAJORITY_CALL_MS * this.allowance): Promise<Reply> {
-    return this.call('getfileinfomap', [], timeoutMs);
+    return this.askLeader('getfileinfomap', [], timeoutMs);
   }
 
   /** The version that this server has applied; undefined when it does not say. */
@@ -88,6 +91,25 @@ export class Subject {
 
   async isCrashed(): Promise<boolean | undefined> {
     return asTruth(await this.ask('isCrashed', [], OWN_CALL_MS * this.allowance));
+  }
+
+  /** Raft allows an election at any time. A leader that the grader has stopped, or left without a majority, was not replaced by one. */
+  private async askLeader(
+    method: string,
+    params: readonly RpcParameter[],
+    timeoutMs: number,
+  ): Promise<Reply> {
+    const { calls, faults, size } = this.timeline;
+    const claim = calls.findLast(({ server, answer }) => server === this.id && answer?.leads !== undefined);
+    const reply = await this.call(method, params, timeoutMs);
+    if (reply.kind === 'value' || claim?.answer?.leads !== true || (await this.leads()) !== false)
+      return reply;
+    const wasStopped =
+      calls.slice(claim.id).some(({ server, kind }) => server === this.id && kind === 'crash') ||
+      faults.some(({ server, at }) => server === this.id && at > claim.sentAt);
+    const up = conditionsAt(performance.now(), faults, size).filter((condition) => condition === 'up');
+    if (!wasStopped && up.length >= majorityOf(size)) this.replacedAt = performance.now();
+    return reply;
   }
 
   private async ask(

@@ -40,7 +40,7 @@ export interface SubjectClusterOptions {
 export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cluster, Processes {
   readonly processes: Processes = this;
   readonly dialect = 'assignment';
-  /** Changes before a process is killed or started. */
+  /** Changes before a process is started. */
   epoch = 0;
   readonly timeline: Timeline;
   readonly trace: Trace;
@@ -148,7 +148,6 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   }
 
   override kill(server: ServerId): Promise<void> {
-    this.epoch += 1;
     this.noteDeaths();
     this.recordIfRunning(server, 'kill');
     this.killedProcessorMs += this.latest.get(server)?.processorTime()?.totalMs ?? 0;
