@@ -20,7 +20,14 @@ const surfstoreAssignment: Assignment = {
     { unless: 'first-update', part: 'replication', share: 0 },
     // A server without a log passes most assertions, although it misses the purpose of replication.
     {
-      ifFails: ['survives-leader', 'keeps-all', 'nothing-lost', 'cut-stands-still', 'cut-update-waits'],
+      ifFails: [
+        'survives-leader',
+        'keeps-all',
+        'nothing-lost',
+        'cut-stands-still',
+        'cut-update-waits',
+        'update-travels',
+      ],
       part: 'replication',
       share: 0.25,
     },

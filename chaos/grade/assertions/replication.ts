@@ -147,6 +147,13 @@ export const replicationAssertions: readonly Assertion[] = [
     'Replicating state to the followers and recovering from leader failure',
   ),
   replication('cut-update-waits', 0.5, 'a leader whose links are all cut acknowledges no update', majority),
+  replication('update-travels', 0.5, 'an update reaches a majority in calls between the servers', majority),
+  replication(
+    'killed-follower',
+    0.5,
+    'updates go on after the process of a follower is killed',
+    'As long as a majority of the nodes are up and not in a crashed state, the clients should be able to interact with the system successfully',
+  ),
   replication(
     'even-update-waits',
     0.25,
@@ -158,6 +165,18 @@ export const replicationAssertions: readonly Assertion[] = [
     0.25,
     'a single server takes an update, and still has it after a crash',
     'You should be able to handle a variable number of servers',
+  ),
+  replication(
+    'ten-servers',
+    0.25,
+    'ten servers replicate an update',
+    "you don't need to handle more than 10",
+  ),
+  replication(
+    'other-address',
+    0.25,
+    'servers at 127.0.0.2 replicate an update',
+    'all of the configuration files and command line arguments we provide to your system will be legal',
   ),
 ];
 

@@ -37,6 +37,13 @@ export class Network {
     return this.links.some(({ requests, refusals }) => requests + refusals > 0);
   }
 
+  /** The bytes that have reached a server, in the others' requests and in the answers to its own. */
+  bytesTo(server: Host): number {
+    const requests = this.linksOf({ to: server }).map(({ bytes }) => bytes.requests);
+    const answers = this.linksOf({ from: server }).map(({ bytes }) => bytes.answers);
+    return [...requests, ...answers].reduce((sum, count) => sum + count, 0);
+  }
+
   link(from: Host, to: Host): PeerLink {
     const [link] = this.linksOf({ from, to });
     if (link === undefined) throw new Error(`there is no link ${routeText({ from, to })}`);

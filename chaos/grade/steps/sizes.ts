@@ -1,10 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { replyText, updateSays } from '../subject/reply.js';
-import { NO_LEADER_MS, type RpcHarness } from './rpcHarness.js';
+import { ClusterError } from '../../cluster/cluster.js';
+import { replyText, updateSays, type Reply } from '../subject/reply.js';
+import { ELECTION_MS, NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { provedIf, unacknowledged, type Step, type StepResults } from './step.js';
 
 const WAIT_MS = 1_500;
+/** The time in which a leader calls each follower, according to the assignment. */
+const HEARTBEAT_MS = 500;
 
 /** Four processes: two are not a majority. */
 export const fourServers: Step = {
@@ -59,6 +62,59 @@ async function halfCrashed(harness: RpcHarness, results: StepResults): Promise<v
   );
 }
 
+/** A crashed server answers with a fault, but a killed one refuses the connection. */
+export const killedFollower: Step = {
+  title: 'A follower is killed',
+  assertionIds: ['killed-follower'],
+  async perform(harness, results) {
+    const {
+      leader,
+      file,
+      reply: first,
+    } = await harness.writeAndLook(await harness.settle(), 'all are running');
+    if (!isTaken(first)) throw unacknowledged(file, leader, first);
+    const [follower = leader] = harness.followersOf(leader);
+    await harness.cluster.kill(follower.id);
+    await sleep(HEARTBEAT_MS);
+    const { reply } = await harness.writeAndLook(leader, 'one is killed');
+    const seen = `The process of server ${follower.id}, a follower, was killed, and an update at the leader gave ${replyText(reply)}.`;
+    results.check('killed-follower', isTaken(reply) ? undefined : seen, seen, { cites: [reply] });
+  },
+};
+
+/** Servers with an unusual config file must start, elect a leader, and bring an update to all of them. */
+export function unusualCluster(id: string, title: string): Step {
+  return {
+    title,
+    assertionIds: [id],
+    async perform(harness, results) {
+      const problem = await findReplicationProblem(harness).catch((error: unknown) => {
+        if (error instanceof StepEnded || error instanceof ClusterError) return error.message;
+        throw error;
+      });
+      const [summary, ...more] = problem?.split('\n') ?? [];
+      // There is no excerpt, because its script would not use this config file.
+      const details = [...more, ...harness.cluster.currentDeaths(), ...harness.trace.takeNotes()];
+      if (summary === undefined) results.pass(id, 'The servers elected a leader, and each got an update.');
+      else results.record(id, { status: 'fail', summary: `${title}: ${summary}.`, details });
+    },
+  };
+}
+
+async function findReplicationProblem(harness: RpcHarness): Promise<string | undefined> {
+  const { leader, file, reply } = await harness.writeAndLook(await harness.settle(), 'for all');
+  if (!isTaken(reply)) return `an update at the leader, server ${leader.id}, gave ${replyText(reply)}`;
+  const withinMs = ELECTION_MS * harness.allowance;
+  const shown = await Promise.all(harness.subjects.map((subject) => subject.awaitVersion(file, 1, withinMs)));
+  const behind = shown.indexOf(false);
+  return behind === -1 ? undefined : `server ${behind} did not get an update within ${limitText(harness)}`;
+}
+
+/** An answer that is neither True nor False is left to `update-form`. */
+function isTaken(reply: Reply): boolean {
+  return reply.kind === 'value' && updateSays(reply) !== 'refused';
+}
+
 /** One process: it is its own majority. */
 export const oneServer: Step = {
   title: 'A single server',
@@ -82,7 +138,7 @@ export const oneServer: Step = {
     if (again === undefined) return;
     const file = harness.newFile();
     const reply = await first.leader.update(file, 1, ['alone']);
-    if (reply.kind !== 'value' || updateSays(reply) === 'refused') {
+    if (!isTaken(reply)) {
       results.fail('one-of-one-updates', `An update at a single server gave ${replyText(reply)}.`, {
         cites: [reply],
       });

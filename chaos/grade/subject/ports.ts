@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MachineError } from '../../prerequisites.js';
 
@@ -25,6 +25,17 @@ export async function requireNoListener(port: number): Promise<void> {
   throw new MachineError(
     `port ${port} is in use by another process, perhaps a server that was left running: stop it, and grade again`,
   );
+}
+
+/** Whether a server can listen at this address. Linux has all of 127.0.0.0/8, but macOS only 127.0.0.1. */
+export async function hasAddress(host: string): Promise<boolean> {
+  const server = createServer().listen(0, host);
+  return once(server, 'listening')
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => server.close());
 }
 
 /** Whether something accepts connections at this address. */

@@ -34,6 +34,8 @@ export interface SubjectClusterOptions {
    * port for its peers.
    */
   readonly counts?: boolean;
+  /** The address in the config files, for servers without proxies. @default localhost */
+  readonly host?: string;
 }
 
 /** The processes of a submission on free ports. Each server is started separately, and gets its own config file. */
@@ -63,7 +65,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-grade-'));
     const route =
       options.counts === false ? undefined : (from: number, to: number) => routes[from]?.[to] ?? 0;
-    super(ports, route, { host: 'localhost', folder, dataRoot: undefined }, options.logDir);
+    super(ports, route, { host: options.host ?? 'localhost', folder, dataRoot: undefined }, options.logDir);
     this.timeline = new Timeline(options.size);
     this.trace = new Trace(this.timeline);
     this.network = new Network(routes, this.timeline);
@@ -132,7 +134,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     void started.ended.then(() => {
       if (started.deathCause !== undefined) this.timeline.recordFault(server, 'exit');
     });
-    const problem = await started.listens(this.ports[server] ?? 0, this.options.startMs);
+    const problem = await started.listens(this.ports[server] ?? 0, this.options.startMs, this.options.host);
     if (problem === undefined) return;
     // A process that exits by itself flushes its output.
     const hints = started.deathCause?.startsWith('exit') === true ? [] : [FLUSH_HINT];

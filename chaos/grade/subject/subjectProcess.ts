@@ -57,17 +57,17 @@ export class SubjectProcess extends ProcessGroup {
    *
    * @returns what went wrong instead
    */
-  async listens(port: number, withinMs: number): Promise<string | undefined> {
+  async listens(port: number, withinMs: number, host = '127.0.0.1'): Promise<string | undefined> {
     let waitedMs = 0;
     let lookedAt = performance.now();
     for (;;) {
-      if (await accepts(port)) return undefined;
+      if (await accepts(port, host)) return undefined;
       if (this.child.exitCode === 0)
         return 'ended with exit code 0 before it listened on its port: the start line must run one server, and stay in the foreground';
       if (!this.isRunning)
         return `ended with ${this.deathCause ?? 'a signal'} before it listened on its port`;
       if (waitedMs > withinMs)
-        return `does not listen on port ${port} of 127.0.0.1, ${Math.round(withinMs / 1_000)} s after it was started`;
+        return `does not listen on port ${port} of ${host}, ${Math.round(withinMs / 1_000)} s after it was started`;
       await sleep(POLL_MS);
       const now = performance.now();
       // A poll never takes that long unless the machine stalled, and that time does not count.

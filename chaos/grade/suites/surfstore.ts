@@ -4,19 +4,25 @@ import { playNetworkPart } from '../steering/networkPart.js';
 import { SteeredPart } from '../steering/steeredPart.js';
 import { basics, unknownMethod } from '../steps/basics.js';
 import { followerCrash, leaderCrash } from '../steps/crashes.js';
-import { cutLinks } from '../steps/cutLinks.js';
+import { cutLinks, largeUpdate } from '../steps/cutLinks.js';
 import { idle } from '../steps/idle.js';
 import { RpcHarness } from '../steps/rpcHarness.js';
 import { manyClients } from '../steps/manyClients.js';
 import { noMajority } from '../steps/noMajority.js';
 import { oldTerms } from '../steps/oldTerms.js';
-import { fourServers, oneServer } from '../steps/sizes.js';
+import { fourServers, killedFollower, oneServer, unusualCluster } from '../steps/sizes.js';
 import { starts } from '../steps/starts.js';
 import type { Step } from '../steps/step.js';
 import { killedLeaders, succession } from '../steps/succession.js';
+import { hasAddress } from '../subject/ports.js';
+import type { SubjectClusterOptions } from '../subject/subjectCluster.js';
 
 /** The concurrent part starts only if there is enough time to finish it. */
 const CONCURRENT_MS = 45_000;
+/** The same for a cluster with an unusual config file. */
+const UNUSUAL_MS = 30_000;
+const OTHER_ADDRESS = '127.0.0.2';
+const NEEDS_UPDATE = 'This is not tested until a single client can write a file (first-update).';
 
 const served: readonly Step[] = [
   basics,
@@ -31,7 +37,7 @@ const served: readonly Step[] = [
 
 /** First one client and one assertion after the other, then many clients, and last the steered scenarios. */
 export async function surfstoreSuite(run: GradingRun): Promise<void> {
-  await run.withHarness(harnessOf(run, 5, 'five'), async (harness) => {
+  await run.withHarness(RpcHarness.prepare(run.clusterOptions(5, 'five'), run.allowance), async (harness) => {
     await run.perform(starts, harness);
     if (run.isStoppedBy('starts')) return;
     if (run.options.consistency === 'eventual')
@@ -39,12 +45,17 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
     for (const step of [idle(run.options.limits), ...served]) await run.perform(step, harness);
   });
   if (run.isStoppedBy('starts')) return;
-  await performSeparately(run, 3, 'cut-links', cutLinks);
-  await performSeparately(run, 4, 'of-4', fourServers);
-  await performSeparately(run, 1, 'of-1', oneServer);
+  await performSeparately(run, run.clusterOptions(3, 'cut-links'), largeUpdate, cutLinks);
+  await performSeparately(run, run.clusterOptions(4, 'of-4'), fourServers, killedFollower);
+  await performSeparately(run, run.clusterOptions(1, 'of-1'), oneServer);
   run.oneClientMs = run.elapsedMs;
   const hasTime = run.timeLeftMs >= CONCURRENT_MS;
   await concurrently(run, hasTime);
+  await performUnusual(run, 'ten-servers', 'Ten servers', run.clusterOptions(10, 'of-10'));
+  const elsewhere = { ...run.clusterOptions(3, 'other-address'), host: OTHER_ADDRESS, counts: false };
+  if (await hasAddress(OTHER_ADDRESS))
+    await performUnusual(run, 'other-address', `Servers at ${OTHER_ADDRESS}`, elsewhere);
+  else run.notMeasured(['other-address'], `This system does not have the address ${OTHER_ADDRESS}.`);
   await steer(run, hasTime);
 }
 
@@ -62,24 +73,33 @@ async function steer(run: GradingRun, hasTime: boolean): Promise<void> {
   };
 }
 
-function harnessOf(run: GradingRun, size: number, name: string): Promise<RpcHarness> {
-  return RpcHarness.prepare(run.clusterOptions(size, name), run.allowance);
+/** Performs steps with servers of their own. */
+async function performSeparately(
+  run: GradingRun,
+  options: SubjectClusterOptions,
+  ...steps: readonly Step[]
+): Promise<void> {
+  if (!run.isWanted(steps.flatMap(({ assertionIds }) => assertionIds))) return;
+  const filePrefix = options.host === undefined ? {} : { filePrefix: 'elsewhere' };
+  await run.withHarness(RpcHarness.prepare(options, run.allowance, filePrefix), async (harness) => {
+    for (const step of steps) await run.perform(step, harness);
+  });
 }
 
-/** Performs one step with servers of its own. */
-async function performSeparately(run: GradingRun, size: number, name: string, step: Step): Promise<void> {
-  if (run.isWanted(step.assertionIds))
-    await run.withHarness(harnessOf(run, size, name), (harness) => run.perform(step, harness));
+async function performUnusual(
+  run: GradingRun,
+  id: string,
+  title: string,
+  options: SubjectClusterOptions,
+): Promise<void> {
+  if (run.hasFailed('first-update')) run.notReached([id], NEEDS_UPDATE, 'first-update');
+  else if (run.timeLeftMs < UNUSUAL_MS) run.notMeasured([id], 'This did not fit into the budget.');
+  else await performSeparately(run, options, unusualCluster(id, title));
 }
 
 async function concurrently(run: GradingRun, hasTime: boolean): Promise<void> {
   const step = manyClients(run);
-  if (run.hasFailed('first-update'))
-    run.notReached(
-      step.assertionIds,
-      'This is not tested until a single client can write a file (first-update).',
-      'first-update',
-    );
+  if (run.hasFailed('first-update')) run.notReached(step.assertionIds, NEEDS_UPDATE, 'first-update');
   else if (!hasTime) run.notReached(step.assertionIds, NO_TIME_LEFT);
-  else await performSeparately(run, 3, 'many-clients', step);
+  else await performSeparately(run, run.clusterOptions(3, 'many-clients'), step);
 }
