@@ -212,9 +212,9 @@ describe('grade: outputs', () => {
     });
     for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
       expect(text).to.contain(
-        'This failure costs 5.36 points: 0.41 of its own, 0.27 of 1 assertion that it kept from being tested and 4.68 through the cap on Replication (also capped by nothing-lost).',
+        'This failure costs 5.39 points: 0.37 of its own, 0.25 of 1 assertion that it kept from being tested and 4.77 through the cap on Replication (also capped by nothing-lost).',
       );
-    expect(gradePage(result)).to.contain('<small>costs 5.36 points');
+    expect(gradePage(result)).to.contain('<small>costs 5.39 points');
   });
 
   it('the failure that costs most comes first, counting its cap, and names the rules', () => {
