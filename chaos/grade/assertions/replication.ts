@@ -3,6 +3,8 @@ import type { Assertion } from './assertion.js';
 const block = 'clients should block and not receive a response until a majority are restored';
 const majority =
   'Every operation, including updatefile() and getfileinfo() needs to involve talking to a majority of the nodes (why is that?)';
+const available =
+  'As long as a majority of the nodes are up and not in a crashed state, the clients should be able to interact with the system successfully';
 const consistent =
   'To ensure that the Metadata store is fault tolerant and stays consistent regardless of failures, we can implement it as a replicated state machine design';
 
@@ -129,7 +131,7 @@ export const replicationAssertions: readonly Assertion[] = [
     'calls-answered',
     0.5,
     'under faults the leader answers calls while a majority is up',
-    'As long as a majority of the nodes are up and not in a crashed state, the clients should be able to interact with the system successfully',
+    available,
   ),
   replication('linearizable', 1, 'under faults all answers fit one order of the operations', consistent),
   replication('nothing-lost', 0.5, 'under faults no acknowledged update is lost', consistent),
@@ -148,12 +150,7 @@ export const replicationAssertions: readonly Assertion[] = [
   ),
   replication('cut-update-waits', 0.5, 'a leader whose links are all cut acknowledges no update', majority),
   replication('update-travels', 0.5, 'an update reaches a majority in calls between the servers', majority),
-  replication(
-    'killed-follower',
-    0.5,
-    'updates go on after the process of a follower is killed',
-    'As long as a majority of the nodes are up and not in a crashed state, the clients should be able to interact with the system successfully',
-  ),
+  replication('killed-follower', 0.5, 'updates go on after the process of a follower is killed', available),
   replication(
     'even-update-waits',
     0.25,
@@ -166,16 +163,11 @@ export const replicationAssertions: readonly Assertion[] = [
     'a single server takes an update, and still has it after a crash',
     'You should be able to handle a variable number of servers',
   ),
-  replication(
-    'ten-servers',
-    0.25,
-    'ten servers replicate an update',
-    "you don't need to handle more than 10",
-  ),
+  replication('ten-servers', 0.25, 'ten servers take an update', "you don't need to handle more than 10"),
   replication(
     'other-address',
     0.25,
-    'servers at 127.0.0.2 replicate an update',
+    'servers at 127.0.0.2 take an update',
     'all of the configuration files and command line arguments we provide to your system will be legal',
   ),
 ];

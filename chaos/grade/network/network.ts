@@ -37,11 +37,12 @@ export class Network {
     return this.links.some(({ requests, refusals }) => requests + refusals > 0);
   }
 
-  /** The bytes that have reached a server, in the others' requests and in the answers to its own. */
-  bytesTo(server: Host): number {
-    const requests = this.linksOf({ to: server }).map(({ bytes }) => bytes.requests);
-    const answers = this.linksOf({ from: server }).map(({ bytes }) => bytes.answers);
-    return [...requests, ...answers].reduce((sum, count) => sum + count, 0);
+  /** Returns a function that tells how many bytes have reached each server since, in requests and in answers to its own. */
+  countBytesTo(servers: readonly Host[]): () => number[] {
+    const total = ({ id }: Host): number =>
+      this.links.reduce((sum, link) => sum + (link.bytesTo[id] ?? 0), 0);
+    const before = servers.map(total);
+    return () => servers.map((server, place) => total(server) - (before[place] ?? 0));
   }
 
   link(from: Host, to: Host): PeerLink {

@@ -40,8 +40,8 @@ export class PeerLink extends TcpProxy {
   readonly callee: ServerId;
   /** How many answers have begun to pass to a caller that was still waiting. */
   answers = 0;
-  /** How many bytes have passed in each direction. */
-  readonly bytes: Record<Direction, number> = { requests: 0, answers: 0 };
+  /** By server, how many bytes have passed to it. */
+  readonly bytesTo: Record<ServerId, number> = {};
   /** How many calls the cuts have refused, without immediate retries. */
   refusals = 0;
   /** When the latest message was held, by `performance.now()`. */
@@ -56,8 +56,9 @@ export class PeerLink extends TcpProxy {
     if (!isRequest && connection.last === 'request' && !connection.hasCallerClosed) this.answers += 1;
     const stream = this.streamOf(connection, isRequest);
     const bytes = stream.translator.translate(super.filter(chunk, isRequest, connection));
-    this.bytes[isRequest ? 'requests' : 'answers'] += bytes.length;
     const { caller, callee } = this;
+    const receiver = isRequest ? callee : caller;
+    this.bytesTo[receiver] = (this.bytesTo[receiver] ?? 0) + bytes.length;
     const isLate = stream.isLate || (isRequest && this.isRepeating);
     this.traffic.record({ caller, callee, isLate }, bytes, isRequest, connection);
     stream.isLate = false;

@@ -25,7 +25,7 @@ const returningMajority: Scenario = {
     await steering.crash(a);
     await steering.whilePaused(a, async () => {
       await steering.restore(b, c);
-      await steering.put(await steering.elect());
+      await steering.elect();
     });
   },
 };

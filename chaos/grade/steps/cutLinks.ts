@@ -4,7 +4,7 @@ import { MachineError } from '../../prerequisites.js';
 import { replyText, updateSays } from '../subject/reply.js';
 import { until, type Subject } from '../subject/subject.js';
 import { StepEnded, type RpcHarness } from './rpcHarness.js';
-import { provedIf, unacknowledged, type Step, type StepResults } from './step.js';
+import { provedIf, unacknowledged, type Step } from './step.js';
 
 /** The time in which `replicated` expects an update at every server. */
 const WATCH_MS = 2_000;
@@ -14,6 +14,8 @@ const HASH_BYTES = 32;
 /** No compression makes random hashes shorter than this, and heartbeats take several seconds to add up to it. */
 const ENTROPY_BYTES = HASHES * HASH_BYTES;
 const SMALL_UPDATES = 3;
+const RESENDING_REMARK =
+  'The leader sends old entries again and again. Send a follower only those from its nextIndex on.';
 
 const UNSEEN_REPLICATION =
   'the servers elected a leader and replicated an update, but none of them called another one at its address in the config file, ' +
@@ -71,50 +73,25 @@ export const largeUpdate: Step = {
     const leader = await harness.settle();
     const file = harness.newFile();
     const hashes = Array.from({ length: HASHES }, () => randomBytes(HASH_BYTES).toString('hex'));
-    const countBytes = bytesFromNow(harness, leader);
+    const { network } = harness.cluster;
+    const followers = harness.followersOf(leader);
+    const countBytes = network.countBytesTo(followers);
     const reply = await leader.update(file, 1, hashes);
     const received = countBytes();
     if (updateSays(reply) !== 'applied') throw unacknowledged(file, leader, reply);
-    if (!harness.cluster.network.wasUsed) throw new MachineError(UNSEEN_REPLICATION);
-    await remarkOnResending(harness, results, leader, file);
+    if (!network.wasUsed) throw new MachineError(UNSEEN_REPLICATION);
+    await Promise.all(followers.map((follower) => follower.awaitVersion(file, 1, WATCH_MS)));
+    const countLaterBytes = network.countBytesTo(followers);
+    for (let count = 0; count < SMALL_UPDATES; count += 1) await harness.writeAndLook(leader, 'small');
+    if (Math.max(...countLaterBytes()) >= SMALL_UPDATES * ENTROPY_BYTES)
+      results.remark('update-travels', RESENDING_REMARK);
     const holders = 1 + received.filter((bytes) => bytes >= ENTROPY_BYTES).length;
-    const seen = `Server ${leader.id} acknowledged an update with ${ENTROPY_BYTES} bytes of random hashes, and the others had received ${listed(received)} bytes`;
-    results.check(
-      'update-travels',
-      holders < harness.majority
-        ? `${seen}: it must reach a majority in calls between the servers.`
-        : undefined,
-      `${seen}.`,
-      provedIf(true),
-    );
+    const seen = `Server ${leader.id} acknowledged an update with ${ENTROPY_BYTES} bytes of random hashes when the others had received ${listed(received)} bytes`;
+    const problem = `${seen}: it must reach a majority in calls between the servers.`;
+    if (holders >= harness.majority) results.pass('update-travels', `${seen}.`);
+    else results.fail('update-travels', problem, provedIf(true));
   },
 };
-
-/** Sending the whole log is correct, but wasteful. */
-async function remarkOnResending(
-  harness: RpcHarness,
-  results: StepResults,
-  leader: Subject,
-  large: string,
-): Promise<void> {
-  await Promise.all(harness.subjects.map((subject) => subject.awaitVersion(large, 1, WATCH_MS)));
-  const countBytes = bytesFromNow(harness, leader);
-  for (let count = 0; count < SMALL_UPDATES; count += 1) await harness.writeAndLook(leader, 'small');
-  const most = Math.max(...countBytes());
-  if (most >= SMALL_UPDATES * ENTROPY_BYTES)
-    results.remark(
-      'update-travels',
-      `A follower received ${most} bytes for ${SMALL_UPDATES} small updates. Send only the entries from its nextIndex on, not the whole log.`,
-    );
-}
-
-/** Returns a function that tells how many bytes each follower has received since this call. */
-function bytesFromNow(harness: RpcHarness, leader: Subject): () => number[] {
-  const read = (): number[] =>
-    harness.followersOf(leader).map((each) => harness.cluster.network.bytesTo(each));
-  const before = read();
-  return () => read().map((bytes, place) => bytes - (before[place] ?? 0));
-}
 
 /** Servers that replicate nothing would pass for the wrong reason. */
 async function requireReplication(harness: RpcHarness, leader: Subject, follower: Subject): Promise<void> {

@@ -67,16 +67,12 @@ export const killedFollower: Step = {
   title: 'A follower is killed',
   assertionIds: ['killed-follower'],
   async perform(harness, results) {
-    const {
-      leader,
-      file,
-      reply: first,
-    } = await harness.writeAndLook(await harness.settle(), 'all are running');
+    const { leader, file, reply: first } = await harness.writeAndLook(await harness.settle(), 'before');
     if (!isTaken(first)) throw unacknowledged(file, leader, first);
     const [follower = leader] = harness.followersOf(leader);
     await harness.cluster.kill(follower.id);
     await sleep(HEARTBEAT_MS);
-    const { reply } = await harness.writeAndLook(leader, 'one is killed');
+    const { reply } = await harness.writeAndLook(leader, 'after');
     const seen = `The process of server ${follower.id}, a follower, was killed, and an update at the leader gave ${replyText(reply)}.`;
     results.check('killed-follower', isTaken(reply) ? undefined : seen, seen, { cites: [reply] });
   },

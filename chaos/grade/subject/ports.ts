@@ -30,12 +30,9 @@ export async function requireNoListener(port: number): Promise<void> {
 /** Whether a server can listen at this address. Linux has all of 127.0.0.0/8, but macOS only 127.0.0.1. */
 export async function hasAddress(host: string): Promise<boolean> {
   const server = createServer().listen(0, host);
-  return once(server, 'listening')
-    .then(
-      () => true,
-      () => false,
-    )
-    .finally(() => server.close());
+  const [listening] = await Promise.allSettled([once(server, 'listening')]);
+  server.close();
+  return listening.status === 'fulfilled';
 }
 
 /** Whether something accepts connections at this address. */

@@ -99,16 +99,14 @@ export class Subject {
     params: readonly RpcParameter[],
     timeoutMs: number,
   ): Promise<Reply> {
-    const { calls, faults, size } = this.timeline;
-    const claim = calls.findLast(({ server, answer }) => server === this.id && answer?.leads !== undefined);
+    const claim = this.timeline.callOf(this.latest('isLeader') ?? {});
     const reply = await this.call(method, params, timeoutMs);
-    if (reply.kind === 'value' || claim?.answer?.leads !== true || (await this.leads()) !== false)
-      return reply;
-    const wasStopped =
-      calls.slice(claim.id).some(({ server, kind }) => server === this.id && kind === 'crash') ||
-      faults.some(({ server, at }) => server === this.id && at > claim.sentAt);
-    const up = conditionsAt(performance.now(), faults, size).filter((condition) => condition === 'up');
-    if (!wasStopped && up.length >= majorityOf(size)) this.replacedAt = performance.now();
+    if (reply.kind === 'value' || claim?.answer?.leads !== true) return reply;
+    const leads = await this.leads();
+    const { faults, size } = this.timeline;
+    const wasStopped = faults.some(({ server, at }) => server === this.id && at > claim.sentAt);
+    const up = conditionsAt(Infinity, faults, size).filter((condition) => condition === 'up');
+    if (leads === false && !wasStopped && up.length >= majorityOf(size)) this.replacedAt = performance.now();
     return reply;
   }
 

@@ -51,10 +51,10 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
   run.oneClientMs = run.elapsedMs;
   const hasTime = run.timeLeftMs >= CONCURRENT_MS;
   await concurrently(run, hasTime);
-  await performUnusual(run, 'ten-servers', 'Ten servers', run.clusterOptions(10, 'of-10'));
+  await performUnusual(run, unusualCluster('ten-servers', 'Ten servers'), run.clusterOptions(10, 'of-10'));
   const elsewhere = { ...run.clusterOptions(3, 'other-address'), host: OTHER_ADDRESS, counts: false };
   if (await hasAddress(OTHER_ADDRESS))
-    await performUnusual(run, 'other-address', `Servers at ${OTHER_ADDRESS}`, elsewhere);
+    await performUnusual(run, unusualCluster('other-address', `Servers at ${OTHER_ADDRESS}`), elsewhere);
   else run.notMeasured(['other-address'], `This system does not have the address ${OTHER_ADDRESS}.`);
   await steer(run, hasTime);
 }
@@ -86,15 +86,10 @@ async function performSeparately(
   });
 }
 
-async function performUnusual(
-  run: GradingRun,
-  id: string,
-  title: string,
-  options: SubjectClusterOptions,
-): Promise<void> {
-  if (run.hasFailed('first-update')) run.notReached([id], NEEDS_UPDATE, 'first-update');
-  else if (run.timeLeftMs < UNUSUAL_MS) run.notMeasured([id], 'This did not fit into the budget.');
-  else await performSeparately(run, options, unusualCluster(id, title));
+async function performUnusual(run: GradingRun, step: Step, options: SubjectClusterOptions): Promise<void> {
+  if (run.hasFailed('first-update')) run.notReached(step.assertionIds, NEEDS_UPDATE, 'first-update');
+  else if (run.timeLeftMs < UNUSUAL_MS) run.notMeasured(step.assertionIds, 'The budget was too short.');
+  else await performSeparately(run, options, step);
 }
 
 async function concurrently(run: GradingRun, hasTime: boolean): Promise<void> {
