@@ -64,9 +64,14 @@ const hurried: Expectations = {
   'forgets-at-crash': ['keeps-all'],
 };
 
-/** Servers whose mistake shows when a link is cut, or a message is late. */
+/** Servers whose mistake shows in their calls to each other. */
 const network: Expectations = {
   'shared-file-with-pings': ['cut-stands-still', 'cut-update-waits'],
+  'calls-without-arguments': ['update-travels'],
+  'asks-who-is-crashed': ['nothing-lost'],
+  'needs-every-process': ['killed-follower'],
+  'listens-on-localhost': ['other-address'],
+  'at-most-nine': ['ten-servers'],
   'reads-unless-crashed': ['cut-off-read'],
   'ignores-term-of-answers': ['higher-term'],
   'leader-ignores-appends': ['higher-term'],
@@ -153,6 +158,9 @@ export const subjects: Readonly<Record<string, Subject>> = {
       'addresses-as-names',
       'no-timeouts',
       'one-call-at-a-time',
+      'hands-over',
+      'compressed-whole-log',
+      'pulls-entries',
     ].map((name) => [
       name,
       right('surfstore', `python3 test/chaos/grade/servers/designs.py ${name} {config} {id}`),

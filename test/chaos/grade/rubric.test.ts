@@ -146,6 +146,30 @@ describe('grade: the score', () => {
     expect(score.parts[1]?.points).to.equal(7.5);
   });
 
+  it("is that of release 1.0 under the changelog's rubric, whatever the newer checks find", () => {
+    const changes = readFileSync(join(root, 'CHANGELOG.md'), 'utf8');
+    const rubric = parsedFile(
+      /## 1\.1\n[^]*?#### The grader[^]*?```yaml\n([^]*?)```/.exec(changes)?.[1] ?? '',
+    );
+    const newer = ['update-travels', 'killed-follower', 'ten-servers', 'other-address'];
+    const older = assertions.filter(({ id }) => !newer.includes(id));
+    const caps = usual.caps.map((cap) =>
+      'ifFails' in cap ? { ...cap, ifFails: cap.ifFails.filter((id) => !newer.includes(id)) } : cap,
+    );
+    const oldRubric = defaultRubric({ ...surfstore, assertions: older, caps });
+    for (const failed of ['', ...older.map(({ id }) => id)]) {
+      const oldCard = new Scorecard(oldRubric, () => undefined);
+      for (const { id } of older) oldCard.record(id, result(id === failed ? 'fail' : 'pass'));
+      for (const status of ['pass', 'fail'] as const) {
+        const statuses = {
+          ...Object.fromEntries(newer.map((id) => [id, status])),
+          [failed]: 'fail' as const,
+        };
+        expect(cardWith(statuses, 'pass', rubric).score().parts, failed).to.deep.equal(oldCard.score().parts);
+      }
+    }
+  });
+
   it('counts the network faults only if the rubric gives them points', () => {
     const failed = { 'late-votes': 'fail' } as const;
     expect(cardWith(failed).score()).to.include({ points: 15, pointsMax: 15 });
@@ -166,6 +190,7 @@ describe('grade: the score', () => {
 
   for (const id of [
     ...['survives-leader', 'keeps-all', 'nothing-lost', 'cut-stands-still', 'cut-update-waits'],
+    'update-travels',
     ...['update-waits', 'map-waits', 'refusal-waits', 'no-early-answers', 'even-update-waits'],
   ])
     it(`is at most a quarter for replication when ${id} fails`, () => {
@@ -187,7 +212,7 @@ describe('grade: the score', () => {
       ['nothing-lost', 'map-waits', 'linearizable'],
     ];
     expect(failures.map((ids) => replicationBy(usual, ...ids))).to.deep.equal([1.87, 1.87, 1.87]);
-    expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.8, 1.73, 1.59]);
+    expect(failures.map((ids) => replicationBy(scaling, ...ids))).to.deep.equal([1.8, 1.74, 1.62]);
     expect(replicationBy(scaling, 'linearizable')).to.equal(replicationBy(usual, 'linearizable'));
     expect(omittedCapsText(scaling)).to.equal('');
     expect(parsedFile(rubricText(scaling))).to.deep.equal(scaling);

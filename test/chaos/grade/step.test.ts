@@ -11,7 +11,7 @@ import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
 import { NOT_ASKED, Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';
 import { judgeChecks } from '../../../chaos/grade/steps/manyClients.js';
-import type { RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
+import { StepEnded, type RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
 import { otherLeader } from '../../../chaos/grade/steps/starts.js';
 import { performStep, type RetryPolicy, type Step, type Harness } from '../../../chaos/grade/steps/step.js';
 import { succession } from '../../../chaos/grade/steps/succession.js';
@@ -183,6 +183,83 @@ describe('grade: a step that fails', () => {
     expect(events).to.deep.equal(['performed']);
     expect(card.statusOf('stable')).to.equal('fail');
   });
+});
+
+describe('grade: a step that a final failure prevents', () => {
+  it('is not retried after a stall', async () => {
+    const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
+    card.record('third-elects', { status: 'fail', summary: 'No leader.', details: [], remarks: [] });
+    const perform = mock.fn(() => Promise.reject(new StepEnded('This needs one leader.', 'third-elects')));
+    const harness = { cluster: clusterUsing(0), reset: () => Promise.resolve() };
+    const stalling = { stalledSince: () => 400, hasTime: () => true, onRepeat: () => undefined };
+    await performStep({ title: 'A step', assertionIds: ['keeps-all'], perform }, harness, card, stalling);
+    expect(perform.mock.callCount()).to.equal(1);
+    expect(rowOf(card, 'keeps-all')).to.deep.include({ status: 'notReached', remarks: [] });
+  });
+});
+
+describe('grade: a failure after an election', () => {
+  for (const {
+    title,
+    id = 'replicated',
+    elections,
+    holdsAt,
+    takesUpdates = true,
+    isStable = true,
+    expected,
+  } of [
+    { title: 'is retried', elections: 1, holdsAt: 2, expected: { status: 'pass', attempts: 2 } },
+    { title: 'counts if it recurs without one', elections: 1, expected: { status: 'fail', attempts: 2 } },
+    {
+      title: 'is not measured if each attempt meets one',
+      elections: 3,
+      expected: { status: 'notMeasured', attempts: 3 },
+    },
+    {
+      title: 'counts if no later leader takes an update',
+      elections: 3,
+      takesUpdates: false,
+      expected: { status: 'fail', attempts: 3 },
+    },
+    {
+      title: 'counts if the servers cannot keep a leader',
+      elections: 3,
+      isStable: false,
+      expected: { status: 'fail', attempts: 1 },
+    },
+    {
+      title: 'counts if the assertion judges elections',
+      id: 'restored-is-quiet',
+      elections: 3,
+      expected: { status: 'fail', attempts: 1 },
+    },
+  ])
+    it(title, async () => {
+      const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
+      card.record('stable', { status: isStable ? 'pass' : 'fail', summary: '', details: [], remarks: [] });
+      let attempts = 0;
+      const step: Step<Harness> = {
+        title: 'Something is tried',
+        assertionIds: [id],
+        perform(_, results) {
+          attempts += 1;
+          results.check(id, attempts === holdsAt ? undefined : 'It failed.', 'It holds.');
+          return Promise.resolve();
+        },
+      };
+      const harness: Harness = {
+        cluster: clusterUsing(0),
+        reset: () => Promise.resolve(),
+        audit: () => Promise.resolve(takesUpdates),
+        wasLeaderReplaced: () => attempts <= elections,
+      };
+      await performStep(step, harness, card, {
+        stalledSince: () => 0,
+        hasTime: () => true,
+        onRepeat: () => undefined,
+      });
+      expect({ status: card.statusOf(id), attempts }).to.deep.equal(expected);
+    });
 });
 
 describe('grade: a leader without a successor', () => {

@@ -144,6 +144,38 @@ describe('grade: verdicts', function () {
       expect(JSON.stringify((await grading.row(id))?.diagram)).to.contain(change);
     });
 
+  it('count an update that is acknowledged after a crash and a pause as lost', async () => {
+    const grading = new Grading('network.py asks-who-is-crashed', 'nothing-lost');
+    await grading.expect('nothing-lost', 'fail', 'acknowledged version 1');
+    expect((await grading.row('nothing-lost'))?.details.join()).to.contain('pause');
+  });
+
+  it('count an update as lost although only a network scenario has lost it', async () => {
+    const grading = new Grading('network.py always-truncates', 'repeated-append,nothing-lost');
+    await grading.expect('nothing-lost', 'fail', 'acknowledged version 1');
+  });
+
+  for (const { server, id, words } of [
+    { server: 'needs-every-process', id: 'killed-follower', words: 'ConnectionRefusedError' },
+    { server: 'calls-without-arguments', id: 'update-travels', words: 'it must reach a majority' },
+    { server: 'listens-on-localhost', id: 'other-address', words: 'of 127.0.0.2' },
+    { server: 'at-most-nine', id: 'ten-servers', words: 'server 9 did not get an update' },
+  ])
+    it(`fail ${id} for ${server}`, () => new Grading(`network.py ${server}`, id).expect(id, 'fail', words));
+
+  for (const { design, remarks } of [
+    { design: 'pulls-entries', remarks: 0 },
+    { design: 'compressed-whole-log', remarks: 1 },
+  ])
+    it(`accept the way in which an update travels in ${design}`, async () => {
+      const grading = new Grading(`designs.py ${design}`, 'update-travels');
+      await grading.expect('update-travels', 'pass');
+      expect((await grading.row('update-travels'))?.remarks).to.have.length(remarks);
+    });
+
+  it('come from the next leader if the first one after a restore is replaced', () =>
+    new Grading('designs.py hands-over', 'keeps-all').expect('keeps-all', 'pass'));
+
   it('accuse no server that waits for ever for a late answer', async () => {
     const ids = networkAssertions.map(({ id }) => id);
     const grading = new Grading('designs.py no-timeouts', ids.join());

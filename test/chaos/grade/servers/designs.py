@@ -9,7 +9,8 @@ import random
 import sys
 import threading
 import time
-from xmlrpc.client import Fault, Marshaller, ServerProxy
+import zlib
+from xmlrpc.client import Binary, Fault, Marshaller, ServerProxy
 
 from honest import Handler, Listener, Raft
 
@@ -232,6 +233,79 @@ class OneCallAtATime(Raft):
         return Listener(address, requestHandler=KeepAliveHandler, logRequests=False, allow_none=True)
 
 
+class HandsOver(Raft):
+    """Passes its leadership on soon after the first election since its restore (dissertation, section 3.10)."""
+
+    was_restored = False
+
+    def restore(self):
+        with self.lock:
+            self.was_restored |= self.crashed
+            return super().restore()
+
+    def on_lead(self):
+        super().on_lead()
+        if self.was_restored:
+            threading.Timer(0.2, self.hand_over, (self.term,)).start()
+        self.was_restored = False
+
+    def hand_over(self, term):
+        with self.lock:
+            heirs = [peer for peer in self.peers if self.match[peer] == len(self.log) - 1]
+            if not (self.sends() and self.term == term and heirs):
+                return
+        self.call(heirs[0], "timeoutNow", (term,))
+
+    def timeout_now(self, term):
+        with self.lock:
+            if term == self.term and not self.crashed:
+                self.was_restored = False
+                self.campaign()
+            return True
+
+    def methods(self):
+        return {**super().methods(), "timeoutNow": self.timeout_now}
+
+
+class CompressedWholeLog(Raft):
+    """Sends its whole log in each append, compressed."""
+
+    def call(self, peer, method, request):
+        if method != "appendEntries":
+            return super().call(peer, method, request)
+        term, leader, before, _, entries, commit = request
+        with self.lock:
+            if self.term != term:
+                return None
+            whole = json.dumps(self.log[1 : before + 1] + entries)
+        return super().call(peer, method, (term, leader, Binary(zlib.compress(whole.encode())), commit))
+
+    def append_entries(self, term, leader, whole, commit):
+        return super().append_entries(term, leader, 0, 0, json.loads(zlib.decompress(whole.data)), commit)
+
+
+class PullsEntries(Raft):
+    """An append only announces entries, and the follower fetches them, so they travel in answers."""
+
+    def call(self, peer, method, request):
+        if method == "appendEntries":
+            request = (*request[:4], len(request[4]), request[5])
+        return super().call(peer, method, request)
+
+    def append_entries(self, term, leader, before, before_term, count, commit):
+        entries = self.call(leader, "fetch", (term, before, count)) if count and not self.crashed else []
+        if entries is None or len(entries) != count:
+            raise Fault(5, "the entries could not be fetched")
+        return super().append_entries(term, leader, before, before_term, entries, commit)
+
+    def fetch(self, term, before, count):
+        with self.lock:
+            return self.log[before + 1 : before + 1 + count] if self.sends() and self.term == term else None
+
+    def methods(self):
+        return {**super().methods(), "fetch": self.fetch}
+
+
 DESIGNS = {
     "honest": Raft,
     "without-empty-entry": WithoutEmptyEntry,
@@ -246,6 +320,9 @@ DESIGNS = {
     "addresses-as-names": AddressesAsNames,
     "no-timeouts": NoTimeouts,
     "one-call-at-a-time": OneCallAtATime,
+    "hands-over": HandsOver,
+    "compressed-whole-log": CompressedWholeLog,
+    "pulls-entries": PullsEntries,
 }
 
 if __name__ == "__main__":

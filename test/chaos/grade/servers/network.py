@@ -1,4 +1,4 @@
-"""Servers whose mistake shows when a link is cut, or a message is late.
+"""Servers whose mistake shows in their calls to each other: when a link is cut, a message is late, or a peer is gone.
 
     python3 network.py NAME CONFIG ID
     python3 network.py --list
@@ -10,7 +10,7 @@ import os
 import sys
 import time
 from contextlib import contextmanager
-from xmlrpc.client import Fault
+from xmlrpc.client import Fault, ServerProxy
 
 from designs import NoTimeouts
 from honest import Raft
@@ -74,6 +74,93 @@ class SharedFileWithPings(SharedFile):
             if self.sends():
                 self.call(peer, "ping", ())
             time.sleep(0.25)
+
+
+class CallsWithoutArguments(Raft):
+    """Needs the answers of its peers, but leaves the arguments of each call in a shared file."""
+
+    def __init__(self, config, own_id):
+        super().__init__(config, own_id)
+        self.folder = os.path.dirname(config)
+
+    def call(self, peer, method, request):
+        path = os.path.join(self.folder, f"{method}{self.id}-{peer}")
+        with self.lock:
+            with open(f"{path}.new", "w", encoding="utf-8") as file:
+                json.dump(request, file)
+            os.replace(file.name, path)
+        return super().call(peer, f"{method}{self.id}", ())
+
+    def methods(self):
+        own = super().methods()
+
+        def reader(method, peer):
+            def read():
+                with open(os.path.join(self.folder, f"{method}{peer}-{self.id}"), encoding="utf-8") as file:
+                    return own[method](*json.load(file))
+
+            return read
+
+        calls = [(method, peer) for method in ("appendEntries", "requestVote") for peer in self.peers]
+        return {**own, **{f"{method}{peer}": reader(method, peer) for method, peer in calls}}
+
+
+class AsksWhoIsCrashed(Raft):
+    """Lets an update wait until a majority says that it is not crashed.
+
+    If it was crashed meanwhile, it sends the update once more, and answers True without counting who accepts it.
+    """
+
+    def has_majority(self):
+        return 1 + sum(self.call(peer, "isCrashed", ()) is False for peer in self.peers) >= self.majority()
+
+    def update_file(self, name, version, hashes):
+        if not self.sends() or self.has_majority():
+            return super().update_file(name, version, hashes)
+        with self.lock:
+            self.check_leads()
+            term, index = self.term, len(self.log)
+            self.log.append((term, ["update", name, version, hashes]))
+            request = (term, self.id, 0, 0, [list(entry) for entry in self.log[1:]], self.commit)
+        while not self.has_majority():
+            time.sleep(0.05)
+        with self.lock:
+            if not self.crashed:
+                self.check_leads()
+                if self.term != term:
+                    raise Fault(4, "steppedDown")
+                return self.await_answer(index)
+        for peer in self.peers:
+            self.call(peer, "appendEntries", request)
+        return version == self.version_of(name) + 1
+
+
+class NeedsEveryProcess(Raft):
+    """Pings the peers that it has heard from before each update, and does not expect a refused connection."""
+
+    def update_file(self, *params):
+        for peer in self.peers:
+            if self.sends() and self.match[peer] > 0:
+                try:
+                    ServerProxy("http://%s:%d/RPC2" % self.addresses[peer]).surfstore.ping()
+                except Fault:
+                    pass
+        return super().update_file(*params)
+
+
+class ListensOnLocalhost(Raft):
+    def listen(self, address):
+        return super().listen(("localhost", address[1]))
+
+
+class AtMostNine(Raft):
+    def __init__(self, config, own_id):
+        super().__init__(config, own_id)
+        self.peers = [peer for peer in self.peers if peer < 9]
+
+    def campaign(self):
+        if self.id < 9:
+            super().campaign()
 
 
 class ReadsUnlessCrashed(Raft):
@@ -148,6 +235,11 @@ class CountsOldAnswers(NoTimeouts):
 SERVERS = {
     "shared-file": SharedFile,
     "shared-file-with-pings": SharedFileWithPings,
+    "calls-without-arguments": CallsWithoutArguments,
+    "asks-who-is-crashed": AsksWhoIsCrashed,
+    "needs-every-process": NeedsEveryProcess,
+    "listens-on-localhost": ListensOnLocalhost,
+    "at-most-nine": AtMostNine,
     "reads-unless-crashed": ReadsUnlessCrashed,
     "ignores-term-of-answers": IgnoresTermOfAnswers,
     "leader-ignores-appends": LeaderIgnoresAppends,
