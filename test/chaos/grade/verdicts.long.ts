@@ -156,7 +156,7 @@ describe('grade: verdicts', function () {
   });
 
   for (const { server, id, words } of [
-    { server: 'needs-every-process', id: 'killed-follower', words: 'ConnectionRefusedError' },
+    { server: 'needs-every-process', id: 'killed-follower', words: 'gave a fault: Connection' },
     { server: 'calls-without-arguments', id: 'update-travels', words: 'it must reach a majority' },
     { server: 'listens-on-localhost', id: 'other-address', words: 'of 127.0.0.2' },
     { server: 'at-most-nine', id: 'ten-servers', words: 'server 9 did not get an update' },
