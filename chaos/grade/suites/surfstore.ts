@@ -51,7 +51,9 @@ export async function surfstoreSuite(run: GradingRun): Promise<void> {
   run.oneClientMs = run.elapsedMs;
   const hasTime = run.timeLeftMs >= CONCURRENT_MS;
   await concurrently(run, hasTime);
-  await performUnusual(run, unusualCluster('ten-servers', 'Ten servers'), run.clusterOptions(10, 'of-10'));
+  // Ninety proxies would need ninety more free ports, and no link is cut here.
+  const ten = { ...run.clusterOptions(10, 'of-10'), counts: false };
+  await performUnusual(run, unusualCluster('ten-servers', 'Ten servers'), ten);
   const elsewhere = { ...run.clusterOptions(3, 'other-address'), host: OTHER_ADDRESS, counts: false };
   if (await hasAddress(OTHER_ADDRESS))
     await performUnusual(run, unusualCluster('other-address', `Servers at ${OTHER_ADDRESS}`), elsewhere);
