@@ -40,7 +40,7 @@ export interface GradeFlags {
 
 /** "O(10) RPC calls per second": more than twice as many counts as well above that. */
 const IDLE_RPCS_MAX = 24;
-const BUDGET_MS = 240_000;
+const BUDGET_MS = 270_000;
 export const BUILD_LIMIT_MS = 120_000;
 
 export function addGradeFlags(command: Command): Command {
@@ -71,7 +71,7 @@ export function addGradeFlags(command: Command): Command {
     .addOption(
       new Option('--budget <time>', 'time limit for grading one submission, as in 4m or 90s')
         .argParser(time)
-        .default(BUDGET_MS, '4m, plus up to 8m if the machine is slow or stalls'),
+        .default(BUDGET_MS, '4m30s, plus up to 8m if the machine is slow or stalls'),
     )
     .option('--gradescope <file>', "also write Gradescope's results.json to FILE")
     .option('--out <dir>', 'where the results go (default: grade-results/DATE)')

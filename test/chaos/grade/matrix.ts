@@ -166,6 +166,12 @@ export const subjects: Readonly<Record<string, Subject>> = {
       right('surfstore', `python3 test/chaos/grade/servers/designs.py ${name} {config} {id}`),
     ]),
   ),
+  ...Object.fromEntries(
+    ['json_messages', 'unusual_asyncio_prevote', 'unusual_pulling_followers'].map((name) => [
+      name,
+      right('surfstore', `python3 test/chaos/grade/servers/${name}.py {config} {id}`),
+    ]),
+  ),
   // The others are reached through counting proxies, so that each server has another config file.
   ours: right('surfstore', ours),
   'keys:honest': right('keys', 'python3 test/chaos/grade/servers/keys.py {config} {id}'),
