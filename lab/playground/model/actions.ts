@@ -108,22 +108,23 @@ export function partition(kind: LinkAction, side: readonly NodeId[], servers: nu
   return side.flatMap((server) => linksOf(kind, server, others));
 }
 
+export const serverVerbs = {
+  crash: 'crash',
+  restore: 'restore',
+  stop: 'stop',
+  start: 'resume',
+  timeout: 'time out',
+  pause: 'pause',
+  resume: 'continue',
+  request: 'write to',
+  read: 'read from',
+  session: 'open a session on',
+  retry: 'retry a write on',
+} as const;
+
 /** Completes “to …”, as in `stop server 2`. */
 export function actionText(action: Action): string {
   if ('message' in action) return `${action.kind} a message`;
   if ('from' in action) return `change the link between servers ${action.from} and ${action.to}`;
-  const verbs: Record<typeof action.kind, string> = {
-    crash: 'crash',
-    restore: 'restore',
-    stop: 'stop',
-    start: 'resume',
-    timeout: 'time out',
-    pause: 'pause',
-    resume: 'continue',
-    request: 'write to',
-    read: 'read from',
-    session: 'open a session on',
-    retry: 'retry a write on',
-  };
-  return `${verbs[action.kind]} server ${action.server}`;
+  return `${serverVerbs[action.kind]} server ${action.server}`;
 }

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { seconds } from '../../../src/dashboard/format.js';
 import { termColour } from './termColour.js';
-import type { Action } from '../model/actions.js';
+import { type Action, serverVerbs } from '../model/actions.js';
 import { clientName } from '../model/calls.js';
 import { onActivation } from './controls.js';
 import type { Branch } from '../model/history.js';
@@ -147,16 +147,6 @@ const FORKS_ROW = 22;
 const FORKS_LEFT = 10;
 const FORKS_LABEL = 150;
 
-const serverWords = {
-  crash: 'crash',
-  restore: 'restore',
-  stop: 'stop',
-  start: 'resume',
-  timeout: 'time out',
-  pause: 'pause',
-  resume: 'continue',
-} as const;
-
 /** An action in a few words. */
 function actionWords(action: Action): string {
   if ('message' in action) return `${action.kind} message ${action.message}`;
@@ -164,7 +154,7 @@ function actionWords(action: Action): string {
   const { kind } = action;
   if (kind === 'request' || kind === 'read' || kind === 'session' || kind === 'retry')
     return `${clientName(action.client ?? 0)}: ${kind} at ${action.server}`;
-  return `${serverWords[kind]} ${action.server}`;
+  return `${serverVerbs[kind]} ${action.server}`;
 }
 
 /** The futures that were seen, as a tree: a click goes back to the end of one. */
