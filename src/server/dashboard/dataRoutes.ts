@@ -5,12 +5,12 @@ import { readQuery } from '../../protocol/binaryNames.js';
 import { checkMembers } from '../../protocol/operations/members.js';
 import { OPERATIONS } from '../../protocol/operations/operations.js';
 import type { NameSpace } from '../../protocol/records.js';
-import { foldedName } from '../../protocol/treeNames.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { sendLongJson, answerError } from '../api/http/jsonCall.js';
 import type { BrowseService } from '../service/browseService.js';
 import type { RequestContext } from '../service/context.js';
 import type { FolderPage, Permissions } from '../service/browseTypes.js';
+import { searchedForm } from '../service/folders.js';
 import { activityQueryOf, versionQueryOf } from '../service/historyService.js';
 
 type DataRoute = (
@@ -64,10 +64,10 @@ export class DataRoutes {
   /** The page's filters match any part of what its table shows as the author and the note. */
   private activity(query: ReadonlyMap<string, string>, context: RequestContext): Promise<object> {
     const given = { ...Object.fromEntries(query), limit: optional(query.get('limit'), Number) };
-    const wantedAuthor = foldedName(query.get('author') ?? '');
-    const wantedNote = foldedName(query.get('note') ?? '');
+    const wantedAuthor = searchedForm(query.get('author') ?? '');
+    const wantedNote = searchedForm(query.get('note') ?? '');
     const isShown = ({ author, note = '' }: Attribution): boolean =>
-      foldedName(authorText(author)).includes(wantedAuthor) && foldedName(note).includes(wantedNote);
+      searchedForm(authorText(author)).includes(wantedAuthor) && searchedForm(note).includes(wantedNote);
     const asked = activityQueryOf(checkMembers(OPERATIONS.getActivity.members, given));
     return this.service.activity(
       wantedAuthor + wantedNote === '' ? asked : { ...asked, matches: isShown },

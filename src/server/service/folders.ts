@@ -52,13 +52,18 @@ export function listFolder(sorted: Pick<SortedKeys, 'after'>, query: FolderQuery
   return { names, next: null };
 }
 
+/** The form in which a search compares text. Lower case alone has a final sigma, and keeps the dot of the Turkish capital I. */
+export function searchedForm(text: string): string {
+  return foldedName(text).replaceAll('ς', 'σ').replaceAll('i\u0307', 'i');
+}
+
 /** One page of the names below a folder, at any depth, whose rest contains the text in any letter case. */
 export function* searchFolder(
   sorted: Pick<SortedKeys, 'after'>,
   { prefix, after, isHidden }: FolderQuery,
   text: string,
 ): Sliced<FolderNames> {
-  const wanted = foldedName(text);
+  const wanted = searchedForm(text);
   const names: { name: string; isFolder: false }[] = [];
   let position = after === undefined ? undefined : prefix + after;
   const page = (): FolderNames => ({ names, next: position?.slice(prefix.length) ?? null });
@@ -68,7 +73,7 @@ export function* searchFolder(
     for (let chars = 0; chars < SEARCHED_CHARS.slice;) {
       const { done, value: name } = remaining.next();
       if (done === true) return { names, next: null };
-      if (foldedName(name.slice(prefix.length)).includes(wanted) && !isHidden(name)) {
+      if (searchedForm(name.slice(prefix.length)).includes(wanted) && !isHidden(name)) {
         if (names.length === PAGE_ENTRIES) return page();
         names.push({ name, isFolder: false });
       }

@@ -85,6 +85,13 @@ describe('dashboard: a search', () => {
     expect(namesIn(completed(search(sorted, '\u00e9t\u00e9')))).to.deep.equal(['a/E\u0301te\u0301']);
   });
 
+  it('matches letters whose lower case depends on their place or language', () => {
+    const sorted = sortedOf(['ΚΟΣΜΟΣ.txt', 'İstanbul']);
+    for (const text of ['ΚΟΣ', 'μος', 'ΜΟΣ.T'])
+      expect(namesIn(completed(search(sorted, text))), text).to.deep.equal(['ΚΟΣΜΟΣ.txt']);
+    expect(namesIn(completed(search(sorted, 'ist')))).to.deep.equal(['İstanbul']);
+  });
+
   it('gives each match once, in pages', () => {
     const names = numbered(3 * PAGE_ENTRIES, (number) => `a/${number}`);
     const first = completed(search(sortedOf(names), '0', 'a/'));
