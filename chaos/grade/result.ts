@@ -215,6 +215,11 @@ export function isRepetition({ status, mayFollowFrom }: AssertionResult): boolea
   return status === 'fail' && mayFollowFrom !== undefined;
 }
 
+/** The flag that repeats a failure. One that shows the events of another failure may arise only in the step of that one. */
+export function onlyFlagOf(id: string, { mayFollowFrom }: AssertionResult): string {
+  return `--only ${mayFollowFrom === undefined ? id : `${mayFollowFrom},${id}`}`;
+}
+
 /** The general advice on a failure. A single rule is always given, and a list only if no message between servers can be read. */
 export function adviceOf(result: AssertionResult): readonly string[] {
   const { rules = [], diagram } = result;

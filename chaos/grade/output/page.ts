@@ -12,6 +12,7 @@ import {
   isFull,
   isRepetition,
   notesOf,
+  onlyFlagOf,
   pointsText,
   remarksOf,
   RULES_HEADING,
@@ -100,12 +101,14 @@ ${reproduction(row)}
 `;
 }
 
-function reproduction({ script, assertion: { id } }: Row): Markup {
+function reproduction(row: Row): Markup {
+  const { script } = row;
+  const { id } = row.assertion;
   if (script !== undefined && 'obstacle' in script)
     return markup`<p>${obstacleText(script.obstacle, id)}</p>`;
   const file = scriptFileOf(id);
   return markup`${script && markup`<details><summary>Reproduce it with Python</summary><p>Run <a href="${file}">${file}</a> in the folder of your server. It starts the servers, and takes these steps:</p><pre>${script.steps.join('\n')}</pre></details>`}
-<p>To check only this assertion, add <code>--only ${id}</code> to the command.</p>`;
+<p>To check only this assertion, add <code>${onlyFlagOf(id, row)}</code> to the command.</p>`;
 }
 
 /** Each reason once, however many assertions it has kept from being tried. */

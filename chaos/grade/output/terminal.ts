@@ -11,6 +11,7 @@ import {
   failuresByCost,
   isRepetition,
   notesOf,
+  onlyFlagOf,
   pointsText,
   remarksOf,
   rulesOf,
@@ -88,7 +89,7 @@ export class Terminal implements GradingListener {
     // The report has the messages between the servers, or else the list of general advice.
     const rules = result.rules?.length === 1 ? rulesOf(result) : [];
     for (const remark of [...remarksOf(result), ...rules]) this.indented(remark);
-    if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
+    if (status === 'fail') this.indented(`To check only this assertion: ${onlyFlagOf(id, result)}`);
   }
 
   onResult(result: GradeResult, files: readonly string[]): void {

@@ -11,7 +11,8 @@ import { gradePage } from '../../../chaos/grade/output/page.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
 import { failuresByCost, isFull } from '../../../chaos/grade/result.js';
-import { NO_TIME_LEFT, NOT_ASKED, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
+import { defaultRubric } from '../../../chaos/grade/rubric.js';
+import { NO_TIME_LEFT, NOT_ASKED, Scorecard, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
 import { Excerpt } from '../../../chaos/grade/timeline/excerpt.js';
 import { GRADER, Timeline } from '../../../chaos/grade/timeline/timeline.js';
 import { sampleGrade } from './support/sample.js';
@@ -170,6 +171,22 @@ describe('grade: outputs', () => {
     for (const { assertion } of broken.rows.slice(0, 5)) terminal.onAssertion(assertion, result);
     expect(text.match(/^ {2}· /gm)).to.have.length(5);
     expect(text.match(/Nobody leads\./g)).to.have.length(1);
+  });
+
+  it('the advice on --only includes the scenario that has lost an update', () => {
+    const timeline = new Timeline(3);
+    const calls = [timeline.begin({ client: GRADER, server: 0, text: 'f()', kind: 'call' })];
+    const card = new Scorecard(defaultRubric(assignments.surfstore), (assertion, result) =>
+      terminal.onAssertion(assertion, result),
+    );
+    let text = '';
+    const terminal = new Terminal((part) => (text += part));
+    const excerpt = new Excerpt(timeline, { calls, marked: calls });
+    const loss = { status: 'fail', summary: 'It is gone.', details: [], excerpt, provedBy: 'calls' } as const;
+    card.record('late-votes', { ...loss, remarks: [] });
+    card.recordProofs([['nothing-lost', loss]]);
+    for (const output of [text, gradePage({ ...sampleGrade('a'), ...card.score() })])
+      expect(output).to.contain('--only late-votes,nothing-lost').and.not.contain('--only nothing-lost');
   });
 
   it('"fix that first" names only a failure with the same marked call, or one that prevented the test', () => {

@@ -153,6 +153,7 @@ describe('grade: verdicts', function () {
   it('count an update as lost although only a network scenario has lost it', async () => {
     const grading = new Grading('network.py counts-late-votes', 'late-votes,nothing-lost');
     await grading.expect('nothing-lost', 'fail', 'acknowledged version 1');
+    expect(grading.program.stdout).to.contain('assertion: --only late-votes,nothing-lost');
   });
 
   for (const { server, id, words } of [
