@@ -79,8 +79,8 @@ export const largeUpdate: Step = {
     const reply = await leader.update(file, 1, hashes);
     const received = countBytes();
     if (updateSays(reply) !== 'applied') throw unacknowledged(file, leader, reply);
-    if (!network.wasUsed) throw new MachineError(UNSEEN_REPLICATION);
-    await Promise.all(followers.map((follower) => follower.awaitVersion(file, 1, WATCH_MS)));
+    const shown = await Promise.all(followers.map((follower) => follower.awaitVersion(file, 1, WATCH_MS)));
+    if (shown.includes(true) && !network.wasUsed) throw new MachineError(UNSEEN_REPLICATION);
     const countLaterBytes = network.countBytesTo(followers);
     for (let count = 0; count < SMALL_UPDATES; count += 1) await harness.writeAndLook(leader, 'small');
     if (Math.max(...countLaterBytes()) >= SMALL_UPDATES * ENTROPY_BYTES)

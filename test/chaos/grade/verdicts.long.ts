@@ -174,6 +174,18 @@ describe('grade: verdicts', function () {
       expect((await grading.row('update-travels'))?.remarks).to.have.length(remarks);
     });
 
+  it('fail update-travels for servers that call nobody and replicate nothing', () =>
+    gradeWith(
+      `
+    def campaign(self):
+        pass
+    def is_leader(self):
+        return sys.argv[2] == "0"
+    def update_file(self, name, version, hashes):
+        return True`,
+      'update-travels',
+    ).expect('update-travels', 'fail', 'it must reach a majority'));
+
   it('come from the next leader if the first one after a restore is replaced', () =>
     new Grading('designs.py hands-over', 'keeps-all').expect('keeps-all', 'pass'));
 
