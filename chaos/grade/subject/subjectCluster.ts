@@ -78,7 +78,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
     const { size, logDir, submission, counts = true } = options;
     mkdirSync(logDir, { recursive: true });
     const routes = counts ? await chooseRoutes(size) : [];
-    const spare = counts ? [] : await freePorts(2 * size);
+    const spare = counts ? [] : await ascendingPorts(2 * size);
     const own = counts
       ? routes.map((ports, id) => ports[id] ?? 0)
       : (submission.ports ?? spare).slice(0, size);
@@ -230,12 +230,14 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   }
 }
 
-/**
- * The ports of each server's config file. Each ordered pair of servers has a proxy of its own, so that the sender of a message is
- * known. The ports ascend in every file, because a server may number its peers by sorting their addresses.
- */
+/** The ports ascend in every config file, because a server may number its peers by sorting their addresses. */
+async function ascendingPorts(count: number): Promise<number[]> {
+  return (await freePorts(count)).sort((one, other) => one - other);
+}
+
+/** The ports of each server's config file. Each ordered pair of servers has its own proxy, so that a message's sender is known. */
 async function chooseRoutes(size: number): Promise<number[][]> {
-  const ports = (await freePorts(size * size)).sort((one, other) => one - other);
+  const ports = await ascendingPorts(size * size);
   return Array.from({ length: size }, (_, caller) => ports.filter((_port, place) => place % size === caller));
 }
 

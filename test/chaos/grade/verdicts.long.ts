@@ -186,6 +186,16 @@ describe('grade: verdicts', function () {
       'update-travels',
     ).expect('update-travels', 'fail', 'it must reach a majority'));
 
+  it('accept ten servers that number themselves by sorting their ports', () =>
+    gradeWith(
+      `
+    def __init__(self, config, own_id):
+        ports = [int(line.split(":")[-1]) for line in open(config) if line.startswith("metadata")]
+        assert ports == sorted(ports)
+        super().__init__(config, own_id)`,
+      'ten-servers',
+    ).expect('ten-servers', 'pass'));
+
   it('come from the next leader if the first one after a restore is replaced', () =>
     new Grading('designs.py hands-over', 'keeps-all').expect('keeps-all', 'pass'));
 
