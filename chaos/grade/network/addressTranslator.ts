@@ -9,7 +9,8 @@ const PORT = new RegExp(
   String.raw`(?=\d{5})(?:(?<=${HOST})\d{5}(?!\d)|(?<=${TAG})\d{5}(?=<)|(?<=${JSON_BEFORE})\d{5}(?=${JSON_AFTER}))`,
   'g',
 );
-const UNFINISHED_PORT = new RegExp(String.raw`(?<=${HOST})\d{1,4}$|(?<=${TAG}|${JSON_BEFORE})\d{1,5}$`);
+const UNFINISHED_PORT = new RegExp(String.raw`(?<=${HOST})\d{1,4}$|(?<=${TAG})\d{1,5}$`);
+const UNFINISHED_PORT_IN_JSON = new RegExp(String.raw`${UNFINISHED_PORT.source}|(?<=${JSON_BEFORE})\d{1,5}$`);
 const CONTEXT_CHARS = 40;
 
 /**
@@ -23,6 +24,8 @@ export class AddressTranslator {
   private context = '';
   /** The digits with which the last chunk ended, if the next one may complete them to a port. */
   private withheld = '';
+  /** Without a bracket there is no JSON, and digits after a comma may end a message such as `vote,1`. */
+  private hasSeenBracket = false;
 
   /** Both lists are by server. */
   constructor(senderPorts: readonly number[], receiverPorts: readonly number[]) {
@@ -33,7 +36,9 @@ export class AddressTranslator {
   translate(chunk: Buffer): Buffer {
     const { context, ports } = this;
     const text = context + this.withheld + chunk.toString('latin1');
-    const digits = UNFINISHED_PORT.exec(text.slice(-CONTEXT_CHARS))?.[0] ?? '';
+    this.hasSeenBracket ||= /[[{]/.test(text);
+    const unfinished = this.hasSeenBracket ? UNFINISHED_PORT_IN_JSON : UNFINISHED_PORT;
+    const digits = unfinished.exec(text.slice(-CONTEXT_CHARS))?.[0] ?? '';
     const mayBePort = [...ports.keys()].some((port) => port.startsWith(digits));
     this.withheld = mayBePort && digits.length <= text.length - context.length ? digits : '';
     const complete = text.slice(0, text.length - this.withheld.length);

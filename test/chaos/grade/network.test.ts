@@ -30,6 +30,7 @@ describe('grade: the translation of addresses', () => {
     { sent: "{'to': 12001, 'term': 3}", received: "{'to': 12002, 'term': 3}" },
     { sent: '{"at": 12001.5, "size": 120011, "hashes": ["12001a", "a12001", "12001 files"]}' },
     { sent: 'Content-Length: 12001' },
+    { sent: 'vote,3,1' },
     { sent: '<int>120011</int><string>12001 files</string>' },
     { sent: 'localhost:14001 and localhost:80' },
   ])
