@@ -70,11 +70,6 @@ export interface SteeringOutcome {
   readonly unmeasured: readonly string[];
 }
 
-/** A cluster of the submission, with what a step needs to know about it. */
-interface ClosableHarness extends Harness {
-  close(): Promise<void>;
-}
-
 /** One grading run in progress: its scorecard, its clusters, and the remaining time. */
 export class GradingRun {
   readonly card: Scorecard;
@@ -82,7 +77,7 @@ export class GradingRun {
   steering: SteeringOutcome | undefined;
   /** How long the part with one client took; undefined: it has not ended, or there is no such part. */
   oneClientMs: number | undefined;
-  private readonly harnesses = new Set<ClosableHarness>();
+  private readonly harnesses = new Set<Harness>();
   private readonly stalls = new StallWatch();
   private readonly logFiles = new Set<string>();
   /** The time spent on discarded attempts, without the stalls in them. */
@@ -161,20 +156,20 @@ export class GradingRun {
   }
 
   /** Closes a harness after its use, however that ends, and immediately when the time is up. */
-  async withHarness<R extends ClosableHarness>(
+  async withHarness<R extends Harness>(
     preparing: Promise<R>,
     use: (harness: R) => Promise<void>,
   ): Promise<void> {
     const harness = await preparing;
-    if (this.isOver) return harness.close();
+    if (this.isOver) return harness.cluster.close();
     this.harnesses.add(harness);
     for (const { id } of harness.cluster.servers) this.logFiles.add(harness.cluster.log(id).file);
     await use(harness);
-    await harness.close();
+    await harness.cluster.close();
     this.harnesses.delete(harness);
   }
 
-  async perform<R extends ClosableHarness>(step: Step<R>, harness: R): Promise<void> {
+  async perform<R extends Harness>(step: Step<R>, harness: R): Promise<void> {
     if (this.isOver || !this.isWanted([...step.assertionIds, ...(step.alsoChecks ?? [])])) return;
     this.listener.onStep(step.title);
     let stalledBefore = this.stalls.totalMs;

@@ -16,31 +16,24 @@ const POLL_INTERVAL_MS = 100;
 export class KeysHarness {
   readonly servers: readonly KeysServer[];
   readonly trace: Trace;
+  readonly allowance: number;
   /** Detected by the first APPEND. */
   appendForm: AppendForm = 'list';
   private keys = 0;
 
   private constructor(
     readonly cluster: SubjectCluster,
-    readonly allowance: number,
     readonly consistency: Consistency,
   ) {
     this.trace = cluster.trace;
+    this.allowance = cluster.allowance;
     this.servers = cluster.servers.map(
-      ({ id, port }) => new KeysServer(id, port, cluster.timeline, allowance),
+      ({ id, port }) => new KeysServer(id, port, cluster.timeline, this.allowance),
     );
   }
 
-  static async prepare(
-    options: SubjectClusterOptions,
-    allowance: number,
-    consistency: Consistency,
-  ): Promise<KeysHarness> {
-    return new KeysHarness(
-      await SubjectCluster.prepare({ ...options, counts: false }),
-      allowance,
-      consistency,
-    );
+  static async prepare(options: SubjectClusterOptions, consistency: Consistency): Promise<KeysHarness> {
+    return new KeysHarness(await SubjectCluster.prepare({ ...options, counts: false }), consistency);
   }
 
   /** The servers whose processes are running. */
@@ -163,14 +156,6 @@ export class KeysHarness {
       await sleep(POLL_INTERVAL_MS);
     }
     return undefined;
-  }
-
-  reset(): Promise<void> {
-    return this.cluster.killAll();
-  }
-
-  async close(): Promise<void> {
-    await this.cluster.close();
   }
 }
 

@@ -27,6 +27,7 @@ interface CallOutcome {
 export class MessagesHarness {
   readonly servers: readonly MessagesServer[];
   readonly trace: Trace;
+  readonly allowance: number;
   wire: Wire | undefined;
   private keys = 0;
   private readonly lastPuts = new Map<string, MessageReply>();
@@ -35,21 +36,17 @@ export class MessagesHarness {
 
   private constructor(
     readonly cluster: SubjectCluster,
-    readonly allowance: number,
     wire: Wire | undefined,
   ) {
     this.wire = wire;
     const known = { ports: cluster.servers.map(({ port }) => port), peerPorts: cluster.peerPorts };
     this.trace = cluster.trace;
+    this.allowance = cluster.allowance;
     this.servers = cluster.servers.map(({ id }) => new MessagesServer(id, known, cluster.timeline));
   }
 
-  static async prepare(
-    options: SubjectClusterOptions,
-    allowance: number,
-    wire: Wire | undefined,
-  ): Promise<MessagesHarness> {
-    return new MessagesHarness(await SubjectCluster.prepare({ ...options, counts: false }), allowance, wire);
+  static async prepare(options: SubjectClusterOptions, wire: Wire | undefined): Promise<MessagesHarness> {
+    return new MessagesHarness(await SubjectCluster.prepare({ ...options, counts: false }), wire);
   }
 
   get up(): readonly MessagesServer[] {
@@ -144,14 +141,6 @@ export class MessagesHarness {
   newKey(): string {
     this.keys += 1;
     return `key${this.keys}`;
-  }
-
-  reset(): Promise<void> {
-    return this.cluster.killAll();
-  }
-
-  async close(): Promise<void> {
-    await this.cluster.close();
   }
 }
 

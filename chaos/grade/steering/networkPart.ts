@@ -15,7 +15,6 @@ const PREREQUISITES = ['nothing-lost', 'cut-stands-still', 'cut-update-waits'];
 /** Of the proofs in its history, it offers only the loss of an acknowledged update to the other parts. */
 interface ScenarioHarness extends Harness {
   readonly servers: RpcHarness;
-  close(): Promise<void>;
 }
 
 /**
@@ -59,13 +58,13 @@ export async function playNetworkPart(
 }
 
 async function prepare(run: GradingRun, { assertionId, size }: NetworkScenario): Promise<ScenarioHarness> {
-  const servers = await RpcHarness.prepare(run.clusterOptions(size, assertionId), run.allowance, {
+  const servers = await RpcHarness.prepare(run.clusterOptions(size, assertionId), {
     isSteered: true,
     filePrefix: `${assertionId}-`,
   });
   const { cluster } = servers;
   const findProofs = (): Proof[] => servers.findProofs().filter(([id]) => id === 'nothing-lost');
-  return { servers, cluster, findProofs, reset: () => servers.reset(), close: () => servers.close() };
+  return { servers, cluster, findProofs, reset: () => servers.reset() };
 }
 
 function stepOf(scenario: NetworkScenario, run: GradingRun, endsAt: number): Step<ScenarioHarness> {

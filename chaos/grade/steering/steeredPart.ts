@@ -62,7 +62,7 @@ export class SteeredPart {
     if (this.isDecided) return;
     const { run } = this;
     const options = run.clusterOptions(size, `steered-${size}`);
-    const preparing = RpcHarness.prepare(options, run.allowance, {
+    const preparing = RpcHarness.prepare(options, {
       isSteered: true,
       filePrefix: `s${size}-`,
     });

@@ -54,6 +54,8 @@ interface HarnessOptions {
 export class RpcHarness {
   readonly subjects: readonly Subject[];
   readonly trace: Trace;
+  /** The factor by which all time limits are stretched on this machine. */
+  readonly allowance: number;
   private readonly history: CallHistory;
   private readonly filePrefix: string;
   private files = 0;
@@ -64,14 +66,13 @@ export class RpcHarness {
 
   private constructor(
     readonly cluster: SubjectCluster,
-    /** The factor by which all time limits are stretched on this machine. */
-    readonly allowance: number,
     { isSteered = false, filePrefix }: HarnessOptions,
   ) {
     const size = cluster.servers.length;
     const usualPrefix = size === 5 ? 'file' : `file${size}-`;
     this.filePrefix = filePrefix ?? usualPrefix;
     this.trace = cluster.trace;
+    this.allowance = cluster.allowance;
     this.history = new CallHistory(() => cluster.epoch);
     this.subjects = cluster.servers.map(
       (address) =>
@@ -79,7 +80,7 @@ export class RpcHarness {
           address,
           cluster.timeline,
           this.history,
-          allowance,
+          cluster.allowance,
           isSteered ? new CallLimit() : undefined,
         ),
     );
@@ -87,10 +88,9 @@ export class RpcHarness {
 
   static async prepare(
     options: SubjectClusterOptions,
-    allowance: number,
     harnessOptions: HarnessOptions = {},
   ): Promise<RpcHarness> {
-    return new RpcHarness(await SubjectCluster.prepare(options), allowance, harnessOptions);
+    return new RpcHarness(await SubjectCluster.prepare(options), harnessOptions);
   }
 
   get majority(): number {
@@ -245,10 +245,6 @@ export class RpcHarness {
 
   followersOf(leader: Subject): Subject[] {
     return this.subjects.filter(({ id }) => id !== leader.id);
-  }
-
-  async close(): Promise<void> {
-    await this.cluster.close();
   }
 
   private withoutLeader(reason: string): StepEnded {

@@ -18,8 +18,8 @@ const ELECTION_REMARK = 'An election replaced the leader during this step.';
 /** A cluster, with the operations that steps perform on it. */
 export interface Harness {
   readonly cluster: SubjectCluster;
-  /** Kills all servers; a step that is performed after this starts those that it needs. */
-  reset(): Promise<void>;
+  /** Kills all servers; a step that is performed after this starts those that it needs. @default `cluster.killAll` */
+  reset?(): Promise<void>;
   /** The failures that the calls so far prove, by assertion, if the harness keeps a history of them. */
   findProofs?(): readonly Proof[];
   /** Adds the calls to its history that prove any loss of an acknowledged update. Returns whether a leader still takes updates. */
@@ -244,7 +244,7 @@ export async function performStep<W extends Harness>(
     if (provisional.size === 0) return;
     if (attempt === ATTEMPTS_MAX || !retryPolicy.hasTime()) break;
     retryPolicy.onRepeat(retryPolicy.stalledSince(since), performance.now() - since);
-    await harness.reset();
+    await (harness.reset?.() ?? harness.cluster.killAll());
   }
   for (const [id, result] of provisional ?? []) {
     const summary = `${ELECTION_REMARK} So this does not count: ${result.summary}`;

@@ -12,7 +12,7 @@ const forLinearizable = ['linearizable', 'minority-no-reads'];
 export async function keysSuite(run: GradingRun): Promise<void> {
   const { consistency, seed } = run.options;
   if (consistency === 'eventual') run.notMeasured(forLinearizable, 'Not asked for: --consistency eventual.');
-  const preparing = KeysHarness.prepare(run.clusterOptions(SERVERS, 'servers'), run.allowance, consistency);
+  const preparing = KeysHarness.prepare(run.clusterOptions(SERVERS, 'servers'), consistency);
   await run.withHarness(preparing, async (harness) => {
     await run.perform(keysStart, harness);
     if (run.isStoppedBy('starts')) return;

@@ -12,7 +12,7 @@ export async function messagesSuite(run: GradingRun): Promise<void> {
   if (consistency === 'eventual') run.notMeasured(['linearizable'], 'Not asked for: --consistency eventual.');
   let found = wire;
   const harnessOf = (name: string): Promise<MessagesHarness> =>
-    MessagesHarness.prepare(run.clusterOptions(SERVERS, name), run.allowance, found);
+    MessagesHarness.prepare(run.clusterOptions(SERVERS, name), found);
   await run.withHarness(harnessOf('one-client'), async (harness) => {
     await run.perform(messagesStart, harness);
     if (run.isStoppedBy('starts')) return;

@@ -37,7 +37,7 @@ const served: readonly Step[] = [
 
 /** First one client and one assertion after the other, then many clients, and last the steered scenarios. */
 export async function surfstoreSuite(run: GradingRun): Promise<void> {
-  await run.withHarness(RpcHarness.prepare(run.clusterOptions(5, 'five'), run.allowance), async (harness) => {
+  await run.withHarness(RpcHarness.prepare(run.clusterOptions(5, 'five')), async (harness) => {
     await run.perform(starts, harness);
     if (run.isStoppedBy('starts')) return;
     if (run.options.consistency === 'eventual')
@@ -83,7 +83,7 @@ async function performSeparately(
 ): Promise<void> {
   if (!run.isWanted(steps.flatMap(({ assertionIds }) => assertionIds))) return;
   const filePrefix = options.host === undefined ? {} : { filePrefix: 'elsewhere' };
-  await run.withHarness(RpcHarness.prepare(options, run.allowance, filePrefix), async (harness) => {
+  await run.withHarness(RpcHarness.prepare(options, filePrefix), async (harness) => {
     for (const step of steps) await run.perform(step, harness);
   });
 }
