@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
 import type { Consistency } from '../assertions/assertion.js';
@@ -148,14 +147,8 @@ export class KeysHarness {
   }
 
   /** Returns the first server that claims to be the leader within this time. */
-  async anyLeaderWithin(forMs: number): Promise<number | undefined> {
-    const end = performance.now() + forMs;
-    while (performance.now() < end) {
-      const [leader] = await this.leaders();
-      if (leader !== undefined) return leader.id;
-      await sleep(POLL_INTERVAL_MS);
-    }
-    return undefined;
+  anyLeaderWithin(forMs: number): Promise<number | undefined> {
+    return until(forMs, async () => (await this.leaders())[0]?.id, POLL_INTERVAL_MS);
   }
 }
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { updateSays } from '../subject/reply.js';
-import { until, type Subject } from '../subject/subject.js';
+import type { Subject } from '../subject/subject.js';
 import { RoleChecks } from './roles.js';
 import { ELECTION_MS, type RpcHarness } from './rpcHarness.js';
 import type { StepResults } from './step.js';
@@ -34,7 +34,7 @@ export async function deposeLeader(harness: RpcHarness, results: StepResults, ol
   await sleep(APPEND_MS * allowance);
   await cluster.pause(old.id);
   await Promise.all(others.map((other) => other.call('restore')));
-  const id = await until(ELECTION_MS * allowance, async () => (await harness.leaders(others))[0]);
+  const id = await harness.anyLeaderWithin(others, ELECTION_MS * allowance);
   await cluster.resume(old.id);
   if (id === undefined) return;
   const checks = new RoleChecks(harness, results, old);

@@ -8,7 +8,7 @@ import { excerptOf } from '../history/evidence.js';
 import { findEarlyAnswer, findProofs } from '../history/proofs.js';
 import type { Proof } from '../scorecard.js';
 import { CallLimit } from '../subject/callLimit.js';
-import { asTruth, entriesOf, replyText, updateSays, type Reply } from '../subject/reply.js';
+import { asTruth, entriesOf, isTaken, replyText, updateSays, type Reply } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
 import type { Trace } from '../timeline/trace.js';
@@ -203,14 +203,8 @@ export class RpcHarness {
   }
 
   /** Polls for this long, and returns the first server that wrongly claims to be the leader. */
-  async anyLeaderWithin(among: readonly Subject[], forMs = NO_LEADER_MS): Promise<number | undefined> {
-    const end = performance.now() + forMs;
-    while (performance.now() < end) {
-      const [leader] = await this.leaders(among);
-      if (leader !== undefined) return leader;
-      await sleep(POLL_INTERVAL_MS);
-    }
-    return undefined;
+  anyLeaderWithin(among: readonly Subject[], forMs = NO_LEADER_MS): Promise<number | undefined> {
+    return until(forMs, async () => (await this.leaders(among))[0], POLL_INTERVAL_MS);
   }
 
   /**
@@ -221,11 +215,7 @@ export class RpcHarness {
    */
   async settle(): Promise<Subject> {
     if (this.noLeaderReason !== undefined) throw this.withoutLeader(this.noLeaderReason);
-    if (!(await this.allBack())) {
-      await this.cluster.killAll();
-      for (const { id } of this.subjects) await this.cluster.start(id);
-    }
-    const leader = await this.oneLeader();
+    const leader = (await this.allBack()) ? await this.oneLeader() : await this.afterRestart();
     const found = leader === undefined || (await this.isStuck(leader)) ? await this.afterRestart() : leader;
     if (found !== undefined) {
       this.trace.restart();
@@ -292,8 +282,6 @@ export class RpcHarness {
 
   /** Whether the leader takes no update. Servers that have never taken one get only one restart for that reason. */
   private async isStuck(leader: Subject): Promise<boolean> {
-    const isTaken = (reply: Reply | undefined): boolean =>
-      reply?.kind === 'value' && updateSays(reply) !== 'refused';
     const updates = this.history.histories.flatMap(updatesIn);
     // The first update is left to the steps, so that one that hangs cannot affect the assertions on elections before it.
     if (updates.length === 0 || (this.hasBeenStuck && !updates.some(({ call }) => isTaken(call.reply))))

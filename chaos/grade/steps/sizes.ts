@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '../../cluster/cluster.js';
-import { replyText, updateSays, type Reply } from '../subject/reply.js';
+import { isTaken, replyText, updateSays } from '../subject/reply.js';
 import { ELECTION_MS, NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { provedIf, unacknowledged, type Step, type StepResults } from './step.js';
@@ -104,11 +104,6 @@ async function findReplicationProblem(harness: RpcHarness): Promise<string | und
   const shown = await Promise.all(harness.subjects.map((subject) => subject.awaitVersion(file, 1, withinMs)));
   const behind = shown.indexOf(false);
   return behind === -1 ? undefined : `server ${behind} did not get an update within ${limitText(harness)}`;
-}
-
-/** An answer that is neither True nor False is left to `update-form`. */
-function isTaken(reply: Reply): boolean {
-  return reply.kind === 'value' && updateSays(reply) !== 'refused';
 }
 
 /** One process: it is its own majority. */

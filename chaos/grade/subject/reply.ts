@@ -31,6 +31,11 @@ export function updateSays(reply: Reply): UpdateSays {
   return truth ? 'applied' : 'refused';
 }
 
+/** An answer that is neither True nor False is left to `update-form`. */
+export function isTaken(reply: Reply | undefined): boolean {
+  return reply?.kind === 'value' && updateSays(reply) !== 'refused';
+}
+
 /** A whole number; for a file that was never written `None` and a fault are understood as 0. */
 export function asVersion(reply: Reply): number | undefined {
   if (reply.kind === 'fault') return MISSING_VERSION;
