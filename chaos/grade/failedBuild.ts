@@ -1,6 +1,6 @@
 import type { GradingListener, GradingOptions } from './gradingRun.js';
 import type { GradingOutcome } from './runGrading.js';
-import { NOT_ASKED, Scorecard } from './scorecard.js';
+import { Scorecard } from './scorecard.js';
 import type { BuildFailure } from './subject/build.js';
 import { ServerLog } from './subject/serverLog.js';
 
@@ -17,9 +17,7 @@ export function failedBuildOutcome(
     if (result.status === 'fail') listener.onAssertion(assertion, result);
   });
   if (endedEarly === undefined) card.record('starts', { status: 'fail', summary, details, remarks: [] });
-  for (const { id } of rubric.assignment.assertions)
-    if (only?.includes(id) === false)
-      card.record(id, { status: 'notMeasured', summary: NOT_ASKED, details: [], remarks: [] });
+  card.leaveOutAllBut(only);
   card.close(endedEarly ?? 'This was not tested, because the build failed.', 'starts');
   return {
     score: card.score(),

@@ -3,7 +3,7 @@ import type { Assertion, Consistency } from './assertions/assertion.js';
 import { StallWatch } from '../machine.js';
 import type { Rubric } from './rubric.js';
 import type { AssertionResult } from './score.js';
-import { NOT_ASKED, Scorecard } from './scorecard.js';
+import { Scorecard } from './scorecard.js';
 import type { IdleLimits } from './steps/idle.js';
 import { performStep, type Step, type Harness } from './steps/step.js';
 import { ServerLog } from './subject/serverLog.js';
@@ -95,7 +95,7 @@ export class GradingRun {
     private readonly since: number,
   ) {
     this.card = new Scorecard(options.rubric, (assertion, result) => listener.onAssertion(assertion, result));
-    this.leaveOut();
+    this.card.leaveOutAllBut(options.only);
   }
 
   get timeLeftMs(): number {
@@ -194,15 +194,5 @@ export class GradingRun {
     for (const harness of this.harnesses) this.card.recordProofs(harness.findProofs?.() ?? []);
     this.card.close(reason, this.stoppedBy);
     for (const { cluster } of this.harnesses) cluster.killNow();
-  }
-
-  private leaveOut(): void {
-    const { only, rubric } = this.options;
-    if (only === undefined) return;
-    const { assertions } = rubric.assignment;
-    this.notMeasured(
-      assertions.map(({ id }) => id).filter((id) => !only.includes(id)),
-      NOT_ASKED,
-    );
   }
 }

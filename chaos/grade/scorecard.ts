@@ -72,6 +72,13 @@ export class Scorecard {
     private readonly onAssertion: (assertion: Assertion, result: AssertionResult) => void,
   ) {}
 
+  /** @param only the assertions of `--only`; undefined: all */
+  leaveOutAllBut(only: readonly string[] | undefined): void {
+    for (const { id } of this.rubric.assignment.assertions)
+      if (only?.includes(id) === false)
+        this.record(id, { status: 'notMeasured', summary: NOT_ASKED, details: [], remarks: [] });
+  }
+
   hasResult(id: string): boolean {
     return this.results.has(id);
   }

@@ -1,5 +1,4 @@
 import { seconds } from '../../format.js';
-import { ClusterError } from '../../cluster/cluster.js';
 import { comparedLists } from '../output/comparedLists.js';
 import { StepEnded } from '../steps/rpcHarness.js';
 import { provedIf, type Step, type StepResults } from '../steps/step.js';
@@ -16,16 +15,9 @@ export const keysStart: Step<KeysHarness> = {
   title: 'Three servers are started',
   assertionIds: ['starts', 'status-form', 'one-leader'],
   async perform(harness, results) {
-    try {
-      // Some servers wait for each other before they listen.
-      await Promise.all(harness.servers.map(({ id }) => harness.cluster.start(id)));
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      const [summary = '', ...tail] = error.message.split('\n');
-      harness.trace.note(...tail);
-      results.fail('starts', `${summary}.`);
-      throw new StepEnded('Not all servers could be started.', 'starts');
-    }
+    // Some servers wait for each other before they listen.
+    const starting = harness.servers.map(({ id }) => harness.cluster.start(id));
+    await Promise.all(starting).catch((error: unknown) => results.failStart(error));
     results.pass('starts', 'Three servers listen on their ports.');
     const found = await harness.leader();
     await statusForm(harness, results);

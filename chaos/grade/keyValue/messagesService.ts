@@ -1,5 +1,4 @@
 import { seconds } from '../../format.js';
-import { ClusterError } from '../../cluster/cluster.js';
 import { StepEnded } from '../steps/rpcHarness.js';
 import { provedIf, type Step, type StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
@@ -18,15 +17,7 @@ export const messagesStart: Step<MessagesHarness> = {
   title: 'Five servers are started',
   assertionIds: ['starts'],
   async perform(harness, results) {
-    try {
-      await harness.startAll();
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      const [summary = '', ...tail] = error.message.split('\n');
-      harness.trace.note(...tail);
-      results.fail('starts', `${summary}.`);
-      return;
-    }
+    await harness.startAll().catch((error: unknown) => results.failStart(error));
     const wire = await harness.findWire();
     results.check(
       'starts',

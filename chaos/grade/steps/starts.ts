@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
-import { ClusterError } from '../../cluster/cluster.js';
 import { rules } from '../history/rules.js';
 import { asTruth, replyText } from '../subject/reply.js';
 import { ELECTION_MS, NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
@@ -15,15 +14,9 @@ export const starts: Step = {
   title: 'Five servers are started, one after the other',
   assertionIds: ['starts', 'alone', 'two-of-five', 'third-elects', 'leader-remains'],
   async perform(harness, results) {
-    try {
-      await harness.cluster.start(0);
-    } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
-      harness.trace.note(...error.message.split('\n').slice(1));
-      const summary = error.message.split('\n')[0] ?? '';
-      results.fail('starts', `${summary}.`);
-      throw new StepEnded('No server could be started.', 'starts');
-    }
+    await harness.cluster
+      .start(0)
+      .catch((error: unknown) => results.failStart(error, 'No server could be started.'));
     results.pass('starts', 'Server 0 listens on its port from the config file.');
     await failIfLed(harness, results, 'alone', 1);
     await harness.cluster.start(1);

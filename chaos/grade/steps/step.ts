@@ -95,6 +95,15 @@ export class StepResults {
     });
   }
 
+  /** Fails `starts`, and ends the step for this reason. @throws the error itself, unless a server has caused it */
+  failStart(error: unknown, reason = 'Not all servers could be started.'): never {
+    if (!(error instanceof ClusterError)) throw error;
+    const [summary = '', ...tail] = error.message.split('\n');
+    this.harness.cluster.trace.note(...tail);
+    this.fail('starts', `${summary}.`);
+    throw new StepEnded(reason, 'starts');
+  }
+
   /** Passes unless there is a problem. */
   check(id: string, problem: string | undefined, summary: string, kind: FailureKind = {}): void {
     if (problem === undefined) this.pass(id, summary);
