@@ -70,7 +70,7 @@ export function lineExchange(port: number, line: string, timeoutMs: number): Pro
     socket.setEncoding('utf8').on('data', (part: string) => {
       text += part;
       // Not every server ends its answer with a newline.
-      if (text.includes('\n') || isJson(text)) end(answer());
+      if (text.includes('\n') || parsedJson(text) !== undefined) end(answer());
     });
     socket.on('end', () =>
       end(text === '' ? { kind: 'silent', text: 'the server closed the connection' } : answer()),
@@ -78,10 +78,6 @@ export function lineExchange(port: number, line: string, timeoutMs: number): Pro
     socket.on('error', (error) => end(silentOf(error)));
     socket.write(`${line}\n`);
   });
-}
-
-function isJson(text: string): boolean {
-  return parsedJson(text) !== undefined;
 }
 
 /** The value of a JSON text; undefined when it is not JSON. */

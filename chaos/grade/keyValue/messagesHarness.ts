@@ -29,10 +29,10 @@ export class MessagesHarness {
   readonly trace: Trace;
   readonly allowance: number;
   wire: Wire | undefined;
+  /** The server at which a call last succeeded: most likely the leader. */
+  leader = 0;
   private keys = 0;
   private readonly lastPuts = new Map<string, MessageReply>();
-  /** The server at which a call last succeeded. */
-  private presumedLeader = 0;
 
   private constructor(
     readonly cluster: SubjectCluster,
@@ -51,11 +51,6 @@ export class MessagesHarness {
 
   get up(): readonly MessagesServer[] {
     return this.servers.filter(({ id }) => this.cluster.process(id)?.isRunning === true);
-  }
-
-  /** The server at which a call last succeeded: most likely the leader. */
-  get leader(): number {
-    return this.presumedLeader;
   }
 
   /** Starts the servers if none is running. Otherwise those that were killed stay down. */
@@ -107,7 +102,7 @@ export class MessagesHarness {
    */
   async call(
     message: Message,
-    { from = this.presumedLeader, withinMs = CALL_MS * this.allowance, kind = 'call' }: CallOptions = {},
+    { from = this.leader, withinMs = CALL_MS * this.allowance, kind = 'call' }: CallOptions = {},
   ): Promise<CallOutcome> {
     const wire = this.wire ?? { kind: 'lines' };
     const since = performance.now();
@@ -125,7 +120,7 @@ export class MessagesHarness {
       );
       const outcome = { reply, server: server.id, isAmbiguous, ms: performance.now() - since };
       if (reply.kind === 'success') {
-        this.presumedLeader = server.id;
+        this.leader = server.id;
         return outcome;
       }
       // While some servers are down, a failure may mean that there is no leader yet.

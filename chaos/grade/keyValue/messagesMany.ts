@@ -71,8 +71,8 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
 
 /** Clients that send each message once: its outcome may be unknown, but it is never applied twice. */
 class ManyClients {
+  leader: number;
   private isOver = false;
-  private at = 0;
   private successes = 0;
   private hanging: { readonly text: string; readonly reply: MessageReply } | undefined;
   private sent = 0;
@@ -85,12 +85,8 @@ class ManyClients {
     private readonly harness: MessagesHarness,
     readonly history: HistoryRecorder,
   ) {
-    this.at = harness.leader;
+    this.leader = harness.leader;
     this.prefix = harness.newKey();
-  }
-
-  get leader(): number {
-    return this.at;
   }
 
   end(): void {
@@ -100,7 +96,7 @@ class ManyClients {
   async run(number: number, prng: Prng): Promise<void> {
     const name = `c${number}`;
     for (let value = 1; !this.isOver; value += 1) {
-      const server = this.harness.servers[this.at];
+      const server = this.harness.servers[this.leader];
       if (server === undefined) return;
       const isRead = prng.chance(GET_SHARE);
       const key = `${this.prefix}-counter${isRead ? prng.between(0, CLIENTS - 1) : number}`;
@@ -218,11 +214,11 @@ class ManyClients {
   private follow(server: MessagesServer, reply: MessageReply, isRead: boolean): void {
     if (reply.kind === 'success') {
       if (!isRead) this.successes += 1;
-      this.at = server.id;
-    } else if (this.at === server.id && !(isRead && reply.kind === 'fail')) {
+      this.leader = server.id;
+    } else if (this.leader === server.id && !(isRead && reply.kind === 'fail')) {
       const target = reply.kind === 'redirect' ? reply.target : undefined;
       const next = target === undefined || target === server.id ? server.id + 1 : target;
-      this.at = next % this.harness.servers.length;
+      this.leader = next % this.harness.servers.length;
     }
   }
 }

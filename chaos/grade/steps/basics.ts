@@ -63,7 +63,9 @@ export const basics: Step = {
     harness.trace.restart();
     const lost = await otherLeader(harness, leader.id, 0);
     if (lost === undefined) return;
-    harness.noteLoss(`server ${leader.id} was the leader while one client read and wrote, and ${lost}`);
+    harness.leadersLost.push(
+      `server ${leader.id} was the leader while one client read and wrote, and ${lost}`,
+    );
     checkStableLeader(harness, results);
   },
 };

@@ -29,12 +29,12 @@ export function idle(limits: IdleLimits): Step {
       const after = measure(harness);
       const use = processorUse(processors, sampleProcessors(harness));
       if (first !== undefined) {
-        harness.noteLoss(`server ${leader.id} was the leader of the idle cluster, and ${first}`);
+        harness.leadersLost.push(`server ${leader.id} was the leader of the idle cluster, and ${first}`);
         // A stall of the machine happens once; a bug recurs if it is watched for long enough.
         const again = await harness.settle();
         const changed = await otherLeader(harness, again.id, SECOND_WATCH_MS);
         if (changed !== undefined)
-          harness.noteLoss(`server ${again.id} was the leader of the idle cluster, and ${changed}`);
+          harness.leadersLost.push(`server ${again.id} was the leader of the idle cluster, and ${changed}`);
       }
       checkStableLeader(harness, results);
       const seconds = (after.at - before.at) / 1_000;

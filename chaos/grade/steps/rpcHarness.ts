@@ -56,11 +56,12 @@ export class RpcHarness {
   readonly trace: Trace;
   /** The factor by which all time limits are stretched on this machine. */
   readonly allowance: number;
+  /** One line for each leader that was lost without any fault. One loss may be due to the machine; more are not. */
+  leadersLost: string[] = [];
   private readonly history: CallHistory;
   private readonly filePrefix: string;
   private files = 0;
   private hasBeenStuck = false;
-  private losses: string[] = [];
   /** Why there was no leader even after all servers were restarted; once set, no leader is waited for again. */
   private noLeaderReason: string | undefined;
 
@@ -101,18 +102,6 @@ export class RpcHarness {
     const subject = this.subjects[id];
     if (subject === undefined) throw new Error(`there is no server ${id}`);
     return subject;
-  }
-
-  /**
-   * Records, in one line, a leader that was lost without any fault. One loss may be due to the machine; more are not.
-   */
-  noteLoss(line: string): void {
-    this.losses.push(line);
-  }
-
-  /** Leaders that were lost for no reason so far. */
-  get leadersLost(): readonly string[] {
-    return this.losses;
   }
 
   /** A name that no step has used, not even in another cluster, whose files a server may have stored on its disk. */
@@ -227,7 +216,7 @@ export class RpcHarness {
 
   /** Kills all servers; leaders that were lost so far no longer count. */
   async reset(): Promise<void> {
-    this.losses = [];
+    this.leadersLost = [];
     this.noLeaderReason = undefined;
     this.cluster.network.heal();
     await this.cluster.killAll();

@@ -81,7 +81,7 @@ async function remains(harness: RpcHarness, results: StepResults, leader: number
     results.pass('leader-remains', `Server ${leader} is still the leader.`);
     return;
   }
-  harness.noteLoss(
+  harness.leadersLost.push(
     `server ${leader} was the leader when the fourth and the fifth server started, and ${once}`,
   );
   const second = await harness.settle();
