@@ -2,6 +2,7 @@ import { listed } from '../../../src/util/format.js';
 import {
   costText,
   hasScore,
+  isFull,
   notesOf,
   pointsText,
   remarksOf,
@@ -45,18 +46,19 @@ interface GradescopeTest {
  * Caps and rounding let one assertion change the points of all others. So if any is hidden, the visible tests have no
  * points, and the whole report follows as tests that are hidden. Gradescope then hides the total too.
  *
- * @param hidden the assertions that students see only after the due date
+ * @param hidden the assertions that students see only after the due date; a failed build or start is always shown
  */
 export function gradescopeResults(result: GradeResult, hidden: readonly string[] = []): GradescopeResults {
   const whole = wholeResults(result);
   if (hidden.length === 0) return whole;
-  const rows = result.rows.filter(({ assertion }) => !hidden.includes(assertion.id));
+  const rows = result.rows.filter(({ assertion: { id } }) => id === 'starts' || !hidden.includes(id));
   const visible = { ...result, rows: rows.map((row) => withoutHiddenCause(row, rows)) };
   const previews = visible.rows
     .filter((row) => row.summary !== NOT_ASKED && !isUntestedWithoutPoints(row, result))
     .map((row) => ({ ...testOf(row, visible), name: `Preview: ${row.assertion.title}` }));
   const { output, output_format } = whole;
-  const notes = { name: 'Score', number: '0', output, output_format, tags: [] };
+  const status = isFull(result) ? 'passed' : 'failed';
+  const notes = { name: 'Score', number: '0', status, output, output_format, tags: [] } as const;
   const later = [notes, ...whole.tests].map((test) => ({ ...test, visibility: 'after_due_date' as const }));
   return {
     ...whole,

@@ -59,6 +59,13 @@ describe('grade: tests that Gradescope hides until the due date', () => {
     for (const text of ['secret', 'costs', ...hidden, ...titles]) expect(seen).not.to.contain(text);
   });
 
+  it('never include a failed build or start', () => {
+    const result = sampleGrade('a', { starts: { status: 'fail', summary: 'The build failed.' } });
+    const { tests } = gradescopeResults(result, parsed('afterDueDate: [election]').afterDueDate);
+    const seen = tests.filter(({ visibility }) => visibility === 'visible');
+    expect(seen[0]?.output).to.contain('The build failed.');
+  });
+
   it("keep the grader's own output hidden", () => {
     expect(gradescopeResults(sampleGrade('a'), hidden).stdout_visibility).to.equal('hidden');
   });
@@ -69,7 +76,9 @@ describe('grade: tests that Gradescope hides until the due date', () => {
     const { score, tests } = gradescopeResults(result, hidden);
     const [notes, ...later] = tests.filter(({ visibility }) => visibility === 'after_due_date');
     expect(score).to.equal(usual.score);
-    expect(notes?.output).to.equal(usual.output);
+    expect(notes).to.include({ output: usual.output, status: 'failed' });
+    const full = gradescopeResults(sampleGrade('a'), hidden).tests.find(({ name }) => name === 'Score');
+    expect(full?.status).to.equal('passed');
     expect(later.map((test) => ({ ...test, visibility: 'visible' }))).to.deep.equal(usual.tests);
   });
 });

@@ -293,6 +293,8 @@ class PullsEntries(Raft):
         return super().call(peer, method, request)
 
     def append_entries(self, term, leader, before, before_term, count, commit):
+        if term < self.term:
+            return super().append_entries(term, leader, before, before_term, [], commit)
         entries = self.call(leader, "fetch", (term, before, count)) if count and not self.crashed else []
         if entries is None or len(entries) != count:
             raise Fault(5, "the entries could not be fetched")
