@@ -293,9 +293,11 @@ class PullsEntries(Raft):
         return super().call(peer, method, request)
 
     def append_entries(self, term, leader, before, before_term, count, commit):
-        if term < self.term:
-            return super().append_entries(term, leader, before, before_term, [], commit)
-        entries = self.call(leader, "fetch", (term, before, count)) if count and not self.crashed else []
+        # The terms and the logs are compared first, because the leader may be out of reach.
+        reply = super().append_entries(term, leader, before, before_term, [], commit)
+        if count == 0 or not reply[1]:
+            return reply
+        entries = self.call(leader, "fetch", (term, before, count))
         if entries is None or len(entries) != count:
             raise Fault(5, "the entries could not be fetched")
         return super().append_entries(term, leader, before, before_term, entries, commit)
