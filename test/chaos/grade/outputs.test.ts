@@ -56,7 +56,7 @@ describe('grade: outputs', () => {
     expect(results.score).to.equal(broken.points);
     expect(results.execution_time).to.equal(81);
     expect(results.tests).to.have.length(assertions.length);
-    const sum = results.tests.reduce((total, { score }) => total + score, 0);
+    const sum = results.tests.reduce((total, { score = NaN }) => total + score, 0);
     expect(sum).to.be.closeTo(broken.points, 1e-9);
     const failed = results.tests.filter(({ status }) => status === 'failed');
     expect(failed.map(({ tags }) => tags[1])).to.have.members(['update-waits', 'linearizable']);
