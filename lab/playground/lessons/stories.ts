@@ -42,12 +42,12 @@ function unlessEntryIsAlone(world: World, { leader }: StoryMemory): string | und
   const hasIt = (entries: readonly Entry[]): boolean => entries.some((entry) => entryLabel(entry) === label);
   if (world.views().some(({ id, log }) => id !== leader && hasIt(log)))
     return `Too late: ${label} has reached another server, so it may survive.`;
+  // A stop still prevents the messages of this very moment.
   const isSent = world.flights.some(
-    ({ message }) => message.type === 'appendEntries' && hasIt(message.entries),
+    ({ message, leftMs }) =>
+      leftMs < world.nowMs && message.type === 'appendEntries' && hasIt(message.entries),
   );
-  return isSent && isStopped(world, leader)
-    ? `Too late: ${label} is on its way to another server, so it may survive.`
-    : undefined;
+  return isSent ? `Too late: ${label} is on its way to another server, so it may survive.` : undefined;
 }
 
 const writeToLeader = {

@@ -18,8 +18,10 @@ describe('a reader who departs from a story', () => {
       const model = storyAt('q2', 5);
       const leader = leaderOf(model);
       for (let step = 0; step < delay; step += 1) model.step();
+      const isTooLate = model.setback !== undefined;
       model.act(...stops(leader));
       outcomes.add(model.story?.done);
+      expect(model.story?.done, 'the page has said so before the stop').to.equal(isTooLate ? 5 : 6);
       if (model.story?.done === 5) {
         expect(model.setback).to.contain('Too late');
         model.retryStep();
