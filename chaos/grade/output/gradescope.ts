@@ -35,7 +35,7 @@ interface GradescopeTest {
   readonly number: string;
   readonly score?: number;
   readonly max_score?: number;
-  readonly status?: 'passed' | 'failed';
+  readonly status: 'passed' | 'failed';
   readonly output: string;
   readonly output_format: 'text';
   readonly visibility: 'visible' | 'after_due_date';

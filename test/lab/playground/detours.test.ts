@@ -79,7 +79,7 @@ describe('a reader who departs from a story', () => {
   });
 
   for (const done of [0, 1, 2, 3, 5, 6, 7, 8, 9]) {
-    it(`exercise 2: a follower that is stopped at step ${done + 1} is named, and the way back leads on`, () => {
+    it(`exercise 2: a follower that is stopped at step ${done + 1} is named, and a retry undoes that`, () => {
       const model = storyAt('q2', done);
       const follower = model.world
         .views()

@@ -114,11 +114,11 @@ class RandomReader {
       model.figureSaved();
     } else if (model.setback !== undefined) {
       model.retryStep();
-      expect(model.setback, `the way back from “${step.text}”`).to.equal(undefined);
+      expect(model.setback, `a retry of “${step.text}”`).to.equal(undefined);
     } else {
       model.showStep();
       model.skip();
-      expect(model.story.done, `the way on from “${step.text}”`).to.be.above(done);
+      expect(model.story.done, `the demonstration of “${step.text}”`).to.be.above(done);
     }
   }
 
@@ -150,7 +150,7 @@ class RandomReader {
     const kind = offered.includes(wanted) ? wanted : random.pick(fresh.length > 0 ? fresh : offered);
     if (model.story.figure === undefined) kindsPlayed.add(kind);
     model.act(...random.pick(choices.filter(({ actions }) => actions[0].kind === kind)).actions);
-    // Each of these is offered only after the other, which the way back would undo.
+    // Each of these is offered only after the other, which a retry would undo.
     const opposite = ({ crash: 'restore', pause: 'resume', hold: 'release' } as const)[kind as string];
     if (opposite !== undefined && !kindsPlayed.has(opposite) && model.story.figure === undefined)
       this.choose(opposite);
