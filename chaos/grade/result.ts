@@ -215,9 +215,9 @@ export function isRepetition({ status, mayFollowFrom }: AssertionResult): boolea
   return status === 'fail' && mayFollowFrom !== undefined;
 }
 
-/** The flag that repeats a failure. One that shows the events of another failure may arise only in the step of that one. */
-export function onlyFlagOf(id: string, { mayFollowFrom }: AssertionResult): string {
-  return `--only ${mayFollowFrom === undefined ? id : `${mayFollowFrom},${id}`}`;
+/** The flag that repeats a failure. It may arise only in the step of another assertion. */
+export function onlyFlagOf(id: string, { mayFollowFrom, foundAfter }: AssertionResult): string {
+  return `--only ${[...new Set([mayFollowFrom ?? foundAfter ?? id, id])].join(',')}`;
 }
 
 /** The general advice on a failure. A single rule is always given, and a list only if no message between servers can be read. */

@@ -20,6 +20,8 @@ export interface AssertionResult {
   readonly remarks: readonly string[];
   /** The id of an earlier failure that comes from the same events, or that has prevented this test. */
   readonly mayFollowFrom?: string;
+  /** For a failure that the audit after a step has proved: an assertion of that step. */
+  readonly foundAfter?: string | undefined;
   /** For a failure: true if the server failed to answer but gave no wrong answer. Caps with `ifFails` then do not apply. */
   readonly isSafe?: boolean;
   /** For a failure that no delay can explain: whether the grader's own calls prove it, or those of the many clients. */

@@ -4,6 +4,7 @@ import {
   hasScore,
   isFull,
   notesOf,
+  onlyFlagOf,
   pointsText,
   remarksOf,
   rulesOf,
@@ -151,7 +152,7 @@ function evidenceOf(row: Row, result: GradeResult): string[] {
   const repeat =
     'obstacle' in script
       ? obstacleText(script.obstacle, id)
-      : `On your own machine, run-tester.sh --only ${id} writes a diagram, and a Python script that reproduces this failure.`;
+      : `On your own machine, run-tester.sh ${onlyFlagOf(id, row)} writes a diagram, and a Python script that reproduces this failure.`;
   return [...lines, '', repeat];
 }
 

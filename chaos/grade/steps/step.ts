@@ -146,8 +146,9 @@ export class StepResults {
   }
 
   /** Fails the assertions that the history of the calls disproves, whichever step they belong to. A final failure is not retried. */
-  recordProofs(): void {
-    this.card.recordProofs(this.harness.findProofs?.() ?? []);
+  recordProofs(foundAfter?: string): void {
+    const proofs = this.harness.findProofs?.() ?? [];
+    this.card.recordProofs(proofs.map(([id, finding]) => [id, { ...finding, foundAfter }]));
     for (const id of this.provisional.keys())
       if (this.card.statusOf(id) === 'fail') this.provisional.delete(id);
   }
@@ -177,13 +178,8 @@ export class StepResults {
   }
 
   private unreached(summary: string, failedId: string | undefined): Finding {
-    const { details } = this.evidence();
-    return {
-      status: 'notReached',
-      summary,
-      details,
-      ...(failedId !== undefined && { mayFollowFrom: failedId }),
-    };
+    const cause = failedId === undefined ? {} : { mayFollowFrom: failedId };
+    return { status: 'notReached', summary, details: this.evidence().details, ...cause };
   }
 
   private evidence(cites: FailureKind['cites'] = []): Pick<Finding, 'details' | 'excerpt'> {
@@ -248,7 +244,7 @@ export async function performStep<W extends Harness>(
     const takesUpdates =
       (hasMetElection || card.canFail('nothing-lost')) && (await harness.audit?.()) === true;
     isInconclusive = hasMetElection && takesUpdates;
-    results.recordProofs();
+    results.recordProofs(step.assertionIds[0]);
     ({ provisional } = results);
     if (provisional.size === 0) return;
     if (attempt === ATTEMPTS_MAX || !retryPolicy.hasTime()) break;

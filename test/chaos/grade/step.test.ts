@@ -8,6 +8,7 @@ import type { GradingOutcome } from '../../../chaos/grade/runGrading.js';
 import { GradingRun, type GradingOptions } from '../../../chaos/grade/gradingRun.js';
 import { StallWatch } from '../../../chaos/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
+import { onlyFlagOf } from '../../../chaos/grade/result.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
 import { NOT_ASKED, Scorecard, type Finding, type Proof } from '../../../chaos/grade/scorecard.js';
 import { judgeChecks } from '../../../chaos/grade/steps/manyClients.js';
@@ -151,6 +152,16 @@ describe('grade: a step that fails', () => {
     ];
     const { card } = await perform([{ stable: false }, { stable: true }], { stallMs: [400], proofs });
     expect([card.statusOf('stable'), card.statusOf('nothing-lost')]).to.deep.equal(['pass', 'fail']);
+  });
+
+  it('is named in the flag that repeats a loss which only the audit after it has found', async () => {
+    const proofs: Proof[] = [
+      ['nothing-lost', { status: 'fail', summary: 'It is gone.', details: [], provedBy: 'calls' }],
+    ];
+    const { card } = await perform([{ replicated: true }], { proofs });
+    expect(onlyFlagOf('nothing-lost', rowOf(card, 'nothing-lost'))).to.equal(
+      '--only replicated,nothing-lost',
+    );
   });
 
   it('counts as failed when it fails again without a stall', async () => {
