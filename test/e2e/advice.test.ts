@@ -93,6 +93,7 @@ describe('a command that is printed as advice', () => {
     const log = await server.output('surfstore kv log <(cat "$SURFSTORE_CLUSTER") app/l/ --prefix');
     await server.output(adviceAfter('to undo only .*"deploy"', log));
     expect(await server.values('app/l/a', 'app/l/b')).to.deep.equal(['good', 'later']);
+    expect(await server.output('surfstore kv log app/l/ --prefix')).not.to.include('undo only the commit');
   });
 
   it('covers all lines of a revert in the log', async () => {

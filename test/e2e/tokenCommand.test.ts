@@ -57,7 +57,7 @@ describe('surfstore token', () => {
     const kept = await add('kept', 'write');
     const removed = await add('removed', 'write');
     expect(text()).to.include(kept);
-    expect(await run(['token', 'import', folder])).to.match(/^1 .*feature level/);
+    expect(await run(['token', 'import', folder])).to.match(/^1 .*feature level[^]*status shows when/);
     expect(await run(['token', 'add', folder, 'nightly', 'backup'])).to.match(/^1 [^]*use operate/);
     await old.kill();
     const yesterday = join(folder, 'yesterday');

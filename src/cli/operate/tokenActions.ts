@@ -173,7 +173,8 @@ export function showTokens(
 export function importTokens(folder: string, flags: TokenFlags): Promise<void> {
   const lines = readLines(folder).filter(isClientToken);
   return withTokens(folder, flags, async (cluster) => {
-    if (cluster === undefined) throw new CommandError('nothing was imported');
+    if (cluster === undefined)
+      throw new CommandError('nothing was imported; after an upgrade, status shows when the level rises');
     const { client, tokens } = cluster;
     const held = new Set(tokens.filter(({ in_cluster }) => in_cluster).map(({ digest }) => digest));
     const records = lines.map(recordOf).filter(({ digest }) => !held.has(digest));

@@ -9,6 +9,7 @@ import {
   isFiltering,
   matcherOf,
   REVERT_NOTE,
+  revertNote,
 } from '../../protocol/authors.js';
 import { print, printJsonLines, terminalText, warn } from '../shared/command.js';
 import { localTime } from '../shared/moment.js';
@@ -87,7 +88,7 @@ export async function printActivity(
 }
 
 /**
- * Offers a revert for each of the latest commits and authors, and then the form for any line.
+ * Offers a revert for each of the latest authors and commits that are not undone yet, and then the form for any line.
  * @param all includes the lines beyond `--limit`
  */
 function printReverts(lines: readonly Line[], all: readonly Line[], revert: RevertArguments): void {
@@ -98,6 +99,8 @@ function printReverts(lines: readonly Line[], all: readonly Line[], revert: Reve
     const author = isCommit ? { byNote: note } : filterForAuthor(line);
     // A revert skips expiring keys.
     if (author === undefined || line.kind === 'expiring') continue;
+    const undoNote = revertNote(undefined, author);
+    if (isCommit && all.some((later) => later.before > line.before && later.note === undoNote)) continue;
     const who = filterText(author);
     if (offered.has(who) || offered.size === AUTHORS_MAX) continue;
     offered.add(who);
