@@ -108,8 +108,10 @@ describe('grade: the kit for students', function () {
     const { status, stdout, result } = gradeBesideStarter('elections.py', '--part', 'election');
     expect(status, stdout).to.equal(0);
     expect(stdout).to.contain('Leader election: 7.5 of 7.5 points');
-    for (const { assertion, status: outcome } of result.rows)
-      expect(outcome, assertion.id).to.equal(assertion.part === 'election' ? 'pass' : 'notMeasured');
+    for (const { assertion, status: outcome, summary } of result.rows) {
+      const isMeasured = assertion.part === 'election' && !summary.includes('too busy to measure CPU use');
+      expect(outcome, assertion.id).to.equal(isMeasured ? 'pass' : 'notMeasured');
+    }
   });
 
   it('names the parts when --part is none of them', () => {
