@@ -267,6 +267,22 @@ describe('attributes in a tree', () => {
       expect(await attributesIn(folder)).to.include({ shared: '644 2026-11-28T16:00:00.000Z' });
   });
 
+  it('keeps the permissions that a user has set on a download whose sync was interrupted', async () => {
+    await prepare();
+    await make(a, 'shared', 0o644, '2026-11-28T15:00:00.000Z');
+    await sync(a);
+    const files = new NodeFileSystem(b.path);
+    files.link = async (from, to) => {
+      await NodeFileSystem.prototype.link.call(files, from, to);
+      if (to === 'shared') throw new Error('killed');
+    };
+    await sync(b, { files }).catch(() => undefined);
+    await chmod(join(b.path, 'shared'), 0o600);
+    for (const folder of [b, a]) await sync(folder);
+    for (const folder of [a, b])
+      expect(await attributesIn(folder)).to.include({ shared: '600 2026-11-28T15:00:00.000Z' });
+  });
+
   it('a folder that comes back while others change its permissions gets them', async () => {
     await prepare();
     await rmdir(join(b.path, 'empty/inner'));

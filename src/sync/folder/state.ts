@@ -430,14 +430,17 @@ export class SyncState {
       const { stat } = found;
       if (stat === undefined && entry?.content === null) this.base.set(name, entry);
       if (stat === undefined) continue;
+      // A download has its attributes before it is placed, so other permissions are a change by the user.
+      const isDownload = entry !== null && entry.version !== this.base.get(name)?.version;
       if (entry !== null) {
         if (entry.stamp === undefined) continue;
         if (!isSameStat(stat, { ...stat, kind: 'file', ...entry.stamp })) continue;
         // The file's time may be too recent to reveal a later edit, so the file is read again.
         this.base.set(name, { ...entry, stamp: undefined });
       }
-      if (attributes?.seen.mode === stat.mode) this.attributes.set(name, attributes);
-      else if (entry !== null && attributes !== undefined) this.takeTime(name, attributes);
+      if (attributes === undefined) continue;
+      if (isDownload || attributes.seen.mode === stat.mode) this.attributes.set(name, attributes);
+      else if (entry !== null) this.takeTime(name, attributes);
     }
     this.placings.clear();
   }
