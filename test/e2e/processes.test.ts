@@ -174,7 +174,7 @@ describe('a server process', () => {
     it(`writes at most two lines to stderr per outage of a peer, JSON that names it: of a ${role}`, async () => {
       const { cluster, down, leader } = (await outages.get(role)?.value(30_000)) ?? unmeasured(role);
       for (const id of cluster.others(down)) {
-        const lines = apartFromLeaders(cluster.process(id).stderr);
+        const lines = apartFromDelays(cluster.process(id).stderr);
         expect(lines.length, JSON.stringify(lines)).to.be.at.most(2);
         for (const line of lines) expect(line).to.include({ peer: down, server: id });
       }
