@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { TOKEN_USES } from '../storage/fileNames.js';
 import { PRIVATE_FILE } from '../storage/fileSystem.js';
 
-/** A use is recorded only if the last recorded one is this old, so a busy token rarely changes the file. */
-const RESOLUTION_MS = 10 * 60 * 1000;
+/** Only a token's first use in each such period is stored, so a busy token rarely changes the file. */
+const PERIOD_MS = 10 * 60 * 1000;
 /** The uses of this time share one write, and a killed server forgets them. */
 const STORE_AFTER_MS = 5_000;
 
@@ -33,8 +33,9 @@ export class TokenUses {
   }
 
   note(credential: string, nowMs = Date.now()): void {
-    if (Math.abs(nowMs - (this.times.get(credential) ?? 0)) < RESOLUTION_MS) return;
+    const previousMs = this.times.get(credential) ?? 0;
     this.times.set(credential, nowMs);
+    if (Math.floor(nowMs / PERIOD_MS) === Math.floor(previousMs / PERIOD_MS)) return;
     if (this.path !== undefined) this.timer ??= setTimeout(() => void this.flush(), STORE_AFTER_MS).unref();
   }
 
