@@ -141,7 +141,7 @@ function noMajority(cluster: ClusterSummary): Summary {
   const missing = missingOf(cluster);
   const needed = majority - present;
   const step =
-    needed < missing.ids.length && !gone.some(({ sample, isDenied }) => isFull(sample) || isDenied === true)
+    needed < missing.ids.length && gone.every((view) => hasEnded(view) && !isFull(view.sample))
       ? `${missing.verb} ${numberWord(needed)} of ${missing.ids.join(', ')}`
       : repairs(cluster).join('; ');
   const next = `${step} (${majority} of ${voters.length} are needed, ${numberWord(present)} ${present === 1 ? 'is' : 'are'} there)`;
@@ -221,7 +221,10 @@ function repairs(cluster: ClusterSummary): string[] {
   for (const { id, disk } of full)
     steps.push(`make room in ${disk?.directory ?? ''}, then start server ${id}`);
   if (ended.length > 0) steps.push(`start ${serverNames(ended.map(({ id }) => id))}`);
-  if (silent.length > 0) steps.push(`see why ${serverNames(silent.map(({ id }) => id))} is silent`);
+  if (silent.length > 0)
+    steps.push(
+      `see why ${serverNames(silent.map(({ id }) => id))} ${silent.length === 1 ? 'is' : 'are'} silent`,
+    );
   if (unreadable.length > 0)
     steps.push(
       `check the release of ${serverNames(unreadable.map(({ id }) => id))}, and see "Upgrading" in the manual`,

@@ -206,6 +206,11 @@ describe('the health status', () => {
     );
   });
 
+  it('does not advise starting a majority that is only silent', () => {
+    const silent = [0, 1, 2].map((id) => viewOf(id, {}, { failure: 'no answer within 1000 ms' }));
+    expect(verdict(silent).next).to.match(/^see why servers 0.* are silent /);
+  });
+
   it('names single links that are cut', () => {
     const told = verdict(fiveServers({ 3: viewOf(3, { unreachableFrom: [0] }) }));
     expect(told.next).to.equal('heal server 3');
