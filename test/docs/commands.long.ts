@@ -59,7 +59,9 @@ function itRunsThePagesIn(shell: Shell): void {
     client = new SurfStoreClient({ servers: shared.servers, deadlineMs: PAGE_MS });
     const servers = ['./run-server.sh', 'myconfig.txt', 'all', ...QUIET];
     const program = new Program(servers, { cwd: shared.folder });
-    await until('the table of servers', () => program.stdout.includes('Dashboard'), PAGE_MS);
+    await until('the table of servers', () => program.stdout.includes('Dashboard'), PAGE_MS).catch(
+      (error: unknown) => expect.fail(`${String(error)}\n${program.stderr}`),
+    );
     shared.pretendToStartServers();
   }
 
