@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { TOKEN_USES } from '../storage/fileNames.js';
 import { PRIVATE_FILE } from '../storage/fileSystem.js';
 
-/** Only a token's first use in each such period is stored, so a busy token rarely changes the file. */
+/** Only a token's first use in each such period causes a write, so a busy token rarely changes the file. */
 const PERIOD_MS = 10 * 60 * 1000;
 /** The uses of this time share one write, and a killed server forgets them. */
 const STORE_AFTER_MS = 5_000;
