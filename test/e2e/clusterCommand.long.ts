@@ -97,6 +97,13 @@ describe('surfstore cluster', () => {
     expect(await Promise.all(ports.map(answers))).to.deep.equal([false, false, false]);
   });
 
+  it('prints the table however long the first election takes', async () => {
+    const timeouts = ['--election-min-ms', '18000', '--election-max-ms', '19000'];
+    const slow = surfstore(['cluster', writeClusterFile(await freePorts(3)), ...timeouts]);
+    await until('the table', () => slow.stdout.includes('Ctrl-C'), 90_000);
+    expect(slow.stderr).to.contain('no leader was elected within 15 s; still waiting');
+  });
+
   it('gives each server its own --grpc-port', async () => {
     await program.kill();
     const { port, close } = await occupyPort();

@@ -29,6 +29,7 @@ import {
 } from '../operate/statusCommand.js';
 import { serverOptionsFrom } from './serverLaunch.js';
 
+/** After this time without a leader, the user is told why there is no table yet. */
 const LEADER_MS = 15_000;
 /** The time in which all servers usually follow a new leader. */
 const FOLLOW_MS = 2_000;
@@ -120,8 +121,12 @@ async function introduce(
   const servers = cluster.servers.map((server) => ({ ...server, isPlain: true }));
   const client = connect({ servers, ...credentials });
   signal.addEventListener('abort', () => client.close());
+  const notice = `surfstore: no leader was elected within ${LEADER_MS / 1000} s; still waiting\n`;
+  const late = setTimeout(() => process.stderr.write(notice), LEADER_MS);
   try {
-    const elected = await waitForLeader(() => viewCluster(cluster, client.cluster), LEADER_MS, signal);
+    const elected = await waitForLeader(() => viewCluster(cluster, client.cluster), Infinity, signal).finally(
+      () => clearTimeout(late),
+    );
     const views = await waitForFollowers(cluster, client.cluster, elected);
     const [first] = cluster.servers;
     const scheme = credentials.ca === '' ? 'http' : 'https';
