@@ -13,7 +13,7 @@ import {
 } from '../../src/wire/xmlrpc/index.js';
 import { killPrograms, surfstore, type BuildOptions, type ExitStatus, Program } from './program.js';
 import { freePorts } from './ports.js';
-import { until, within } from './waiting.js';
+import { hasTimeLimits, until, within } from './waiting.js';
 import { InProcessServer } from './inProcess.js';
 
 /** The contract's limit: a leader is elected this long after a majority is up. */
@@ -37,6 +37,14 @@ export const quickElections: readonly string[] = [
 export const slowElections: readonly string[] = [
   ...['--election-min-ms', '1000', '--election-max-ms', '2000'],
 ];
+
+/**
+ * Flags for tests that need one leader throughout. The election timeout is a time limit on the leader's process, which
+ * other tests can keep from the CPU for longer. So the default timeout applies only where time limits do.
+ */
+export function steadyElections(): readonly string[] {
+  return hasTimeLimits() ? [] : ['--election-min-ms', '4000', '--election-max-ms', '5000'];
+}
 
 /** The timeout for steps whose duration is not checked, such as a server's start. It allows for a busy machine. */
 export const LONG_TIMEOUT_MS = 60_000;

@@ -3,9 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const STEP_MS = 20;
 const HANG_MS = 120_000;
 
+export function hasTimeLimits(): boolean {
+  return process.env['SURFSTORE_TIME_LIMITS'] !== 'off';
+}
+
 /** The limit that applies in place of this one. Where time limits are off, a limit only ends a wait that hangs. */
 export function timeLimit(ms: number): number {
-  return process.env['SURFSTORE_TIME_LIMITS'] === 'off' ? Math.max(ms, HANG_MS) : ms;
+  return hasTimeLimits() ? ms : Math.max(ms, HANG_MS);
 }
 
 /** Waits for one polling interval. */

@@ -1,6 +1,13 @@
 import { expect } from 'chai';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import { atEnd, Cluster, quickElections, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
+import {
+  atEnd,
+  Cluster,
+  quickElections,
+  steadyElections,
+  stopEverything,
+  type PeerRoute,
+} from '../../lab/cluster/cluster.js';
 import { TcpProxy, portOf } from '../../lab/kit/processes/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
@@ -13,7 +20,7 @@ describe('updatefile and the map', () => {
   let leader: number;
 
   before(async () => {
-    ({ cluster, leader } = await Cluster.startWithLeader(5));
+    ({ cluster, leader } = await Cluster.startWithLeader(5, { flags: steadyElections() }));
   });
   after(stopEverything);
   endProgramsWithTheirTest();
@@ -139,7 +146,7 @@ describe('when updatefile has replied', () => {
       atEnd(() => proxies.forEach((proxy) => proxy.close()));
       return (_from, to) => portOf(proxies[to]);
     };
-    cluster = await Cluster.prepare(5, [], { routes });
+    cluster = await Cluster.prepare(5, steadyElections(), { routes });
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
     leader = await cluster.leader();
   });
