@@ -12,6 +12,8 @@ module.exports = class CountingReporter extends reporters.Spec {
     const failures = [];
     runner.on(Runner.constants.EVENT_TEST_FAIL, (test, error) => {
       failures.push(`${test.fullTitle()}: ${String(error.message).slice(0, 600)}`.replaceAll('\n', ' '));
+      // Mocha prints its errors at the end, which an interrupted run does not reach.
+      reporters.Base.consoleLog('      %s', failures.at(-1));
     });
     runner.once(Runner.constants.EVENT_RUN_END, () => {
       writeFileSync(
