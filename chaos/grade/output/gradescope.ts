@@ -151,7 +151,7 @@ function evidenceOf(row: Row, result: GradeResult): string[] {
   const { id } = assertion;
   const repeat =
     'obstacle' in script
-      ? obstacleText(script.obstacle, id)
+      ? obstacleText(script.obstacle, onlyFlagOf(id, row))
       : `On your own machine, run-tester.sh ${onlyFlagOf(id, row)} writes a diagram, and a Python script that reproduces this failure.`;
   return [...lines, '', repeat];
 }

@@ -4,6 +4,7 @@ import {
   hasScore,
   isRepetition,
   notesOf,
+  onlyFlagOf,
   pointsText,
   remarksOf,
   rulesOf,
@@ -58,10 +59,11 @@ function evidenceOf(row: Row): string[] {
   ];
 }
 
-function scriptLines({ script, assertion: { id } }: Row): string[] {
+function scriptLines(row: Row): string[] {
+  const { script, assertion } = row;
   if (script === undefined) return [];
-  if ('obstacle' in script) return [plain(obstacleText(script.obstacle, id)), ''];
-  const heading = `To reproduce it, run \`${scriptFileOf(id)}\` with Python in the folder of your server. Its steps:`;
+  if ('obstacle' in script) return [plain(obstacleText(script.obstacle, onlyFlagOf(assertion.id, row))), ''];
+  const heading = `To reproduce it, run \`${scriptFileOf(assertion.id)}\` with Python in the folder of your server. Its steps:`;
   return [heading, '', '```python', ...script.steps.map(fenced), '```', ''];
 }
 

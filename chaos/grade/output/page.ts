@@ -105,7 +105,7 @@ function reproduction(row: Row): Markup {
   const { script } = row;
   const { id } = row.assertion;
   if (script !== undefined && 'obstacle' in script)
-    return markup`<p>${obstacleText(script.obstacle, id)}</p>`;
+    return markup`<p>${obstacleText(script.obstacle, onlyFlagOf(id, row))}</p>`;
   const file = scriptFileOf(id);
   return markup`${script && markup`<details><summary>Reproduce it with Python</summary><p>Run <a href="${file}">${file}</a> in the folder of your server. It starts the servers, and takes these steps:</p><pre>${script.steps.join('\n')}</pre></details>`}
 <p>To check only this assertion, add <code>${onlyFlagOf(id, row)}</code> to the command.</p>`;

@@ -45,8 +45,8 @@ export function scriptFileOf(id: string): string {
 }
 
 /** What to do about a failure that has no steps. */
-export function obstacleText(obstacle: string, id: string): string {
-  return `${obstacle} To repeat it, run the grader with --only ${id}.`;
+export function obstacleText(obstacle: string, onlyFlag: string): string {
+  return `${obstacle} To repeat it, run the grader with ${onlyFlag}.`;
 }
 
 /** The whole file. It exits with 1 if it has reproduced the failure, with 0 if not, and with 2 if it could not try. */
