@@ -62,7 +62,7 @@ export interface ClusterOptions extends BuildOptions {
   readonly inProcess?: boolean;
   /** Variables that every server finds in its environment. */
   readonly env?: Readonly<Record<string, string>>;
-  /** How long a server may take to become ready. @default 15000 */
+  /** How long a server may take to become ready. @default LONG_TIMEOUT_MS */
   readonly startMs?: number;
   /** Starts proxies between the servers, and returns the ports at which the servers reach each other. */
   readonly routes?: (ports: readonly number[]) => Promise<PeerRoute>;
@@ -161,7 +161,7 @@ export class Cluster extends LocalCluster<Program | InProcessServer> {
     if (this.inProcess && (this.main ?? this.options.env ?? this.options.nodeFlags) !== undefined)
       throw new Error('main, env and nodeFlags need real processes: remove inProcess');
     if (this.inProcess) await this.add(id, new InProcessServer(this.argsOf(id, flags).slice(1))).ready;
-    else await this.launch(id, flags).firstLine(this.options.startMs);
+    else await this.launch(id, flags).firstLine(this.options.startMs ?? LONG_TIMEOUT_MS);
   }
 
   /**

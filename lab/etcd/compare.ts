@@ -23,7 +23,7 @@ export async function checkCompare({
 }): Promise<void> {
   const etcd = (await (await startEtcdCluster(1)).roles()).leader.port;
   await new GrpcClient(etcd).call('KV/DeleteRange', { key: BENCH_KEY });
-  const cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
+  const cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections] });
   await cluster.leader(LONG_TIMEOUT_MS);
   const comparison = new Comparison(new Prng(seed));
   const { pair } = comparison;

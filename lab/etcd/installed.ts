@@ -19,7 +19,6 @@ export async function checkInstalled(): Promise<void> {
     const cluster = await Cluster.start(1, {
       main,
       flags: ['--etcd', '--in-memory'],
-      startMs: LONG_TIMEOUT_MS,
     });
     await cluster.leader(LONG_TIMEOUT_MS);
     const etcdctl = (...args: string[]): string =>

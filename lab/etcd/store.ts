@@ -28,7 +28,6 @@ export class Store {
   static async start(options: StoreOptions = {}): Promise<Store> {
     const cluster = await Cluster.prepare(3, [], {
       durable: options.durable ?? false,
-      startMs: LONG_TIMEOUT_MS,
     });
     const store = new Store(cluster, options);
     if (store.token !== undefined) {

@@ -230,7 +230,7 @@ with client.lock("paused", ttl=2) as lock:
     });
 
     it('goes on with the other servers after the only address that it was given has failed', async () => {
-      const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
+      const cluster = await Cluster.start(3, { durable: true });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const program = python(
         `

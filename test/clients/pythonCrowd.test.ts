@@ -1,10 +1,10 @@
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { IS_FULL_SIZE } from '../support/fullSize.js';
 import { addCases } from './pythonCases.js';
 
 describe('the Python client with many locks', () => {
   let cluster: Cluster;
-  before(async () => (cluster = await Cluster.start(1, { startMs: LONG_TIMEOUT_MS })));
+  before(async () => (cluster = await Cluster.start(1)));
   after(stopEverything);
 
   // The smaller crowd is still three times the number of threads that the tests allow.

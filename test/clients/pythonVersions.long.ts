@@ -6,7 +6,7 @@ import { addCases, python } from './pythonCases.js';
 describe('the asyncio client', function () {
   this.timeout(4 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
-  before(async () => (cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS })));
+  before(async () => (cluster = await Cluster.start(3, { durable: true })));
   after(stopEverything);
 
   addCases('library_cases', () => cluster.configFile);

@@ -45,7 +45,6 @@ export async function startWithDamagedBucket(): Promise<Cluster> {
     inProcess: false,
     flags: ['--blocks', `s3://bucket/p?endpoint=${s3.endpoint}`],
     env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
-    startMs: LONG_TIMEOUT_MS,
   });
 }
 

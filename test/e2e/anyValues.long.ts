@@ -72,7 +72,7 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
 
   it('read as they were written, also after restarts, from snapshots and from backups', async () => {
     const stored = new Map<string, Stored>();
-    const cluster = await Cluster.start(3, { durable: true, flags, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(3, { durable: true, flags });
     let round = 0;
     const write = async () => {
       await cluster.leader(LONG_TIMEOUT_MS);
@@ -123,7 +123,7 @@ describe(`any bytes and any text (seed ${SEED})`, function () {
       await surfstore(['backup', 'save', cluster.configFile, temporaryFolder()]).output()
     ).split(': ');
     await surfstore(['backup', 'check', backup]).output();
-    const restored = await Cluster.prepare(1, flags, { durable: true, startMs: LONG_TIMEOUT_MS });
+    const restored = await Cluster.prepare(1, flags, { durable: true });
     await surfstore([
       'backup',
       'restore',

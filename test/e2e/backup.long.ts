@@ -36,7 +36,7 @@ describe('surfstore backup', function () {
 
   before(async () => {
     s3 = await FakeS3.start();
-    old = await Cluster.start(1, { flags: blocksAt('old'), env, startMs: LONG_TIMEOUT_MS });
+    old = await Cluster.start(1, { flags: blocksAt('old'), env });
     await old.leader(LONG_TIMEOUT_MS);
     await old.call(0, 'putblock', [block]);
     await old.update(0, 'a.txt', 1, [hash]);
@@ -65,7 +65,6 @@ describe('surfstore backup', function () {
     const restored = await Cluster.prepare(1, blocksAt('new'), {
       durable: true,
       env,
-      startMs: LONG_TIMEOUT_MS,
     });
     const command = ['restore', file, restored.configFile, '0', '--data-dir', restored.dataDir(0)];
     const refused = await backup(...command, ...blocksAt('old'));

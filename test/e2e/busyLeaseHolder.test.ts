@@ -12,7 +12,7 @@ describe('a client whose writes have reached the limit of waiting calls', () => 
 
   it('can still renew its lease', async () => {
     const flags = ['--etcd', '--waiting-calls-max', String(WAITING_MAX), ...slowElections];
-    const cluster = await Cluster.start(2, { flags, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(2, { flags });
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     const client = new GrpcClient(cluster.port(leader));
     const ID = await grant(client, 600);
@@ -31,7 +31,7 @@ describe('a client whose writes have reached the limit of waiting calls', () => 
   for (const role of ['leader', 'follower'])
     it(`can still renew its plain lock at the ${role}, though it has no idle session`, async () => {
       const flags = ['--waiting-calls-max', String(WAITING_MAX), ...slowElections];
-      const cluster = await Cluster.start(role === 'leader' ? 2 : 4, { flags, startMs: LONG_TIMEOUT_MS });
+      const cluster = await Cluster.start(role === 'leader' ? 2 : 4, { flags });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const id = role === 'leader' ? leader : (leader + 1) % 4;
       const stopped = cluster.others(leader).filter((other) => other !== id);

@@ -30,7 +30,6 @@ async function clusterAfterRounds(): Promise<Cluster> {
   const cluster = await Cluster.start(3, {
     durable: true,
     flags: slowElections,
-    startMs: LONG_TIMEOUT_MS,
   });
   await cluster.leader(LONG_TIMEOUT_MS);
   await cluster.waitForVoters();

@@ -20,7 +20,7 @@ describe('a cluster with tokens has a dashboard', () => {
   before(async function () {
     requireBrowser(this);
     const flags = [...slowElections, '--tokens', temporaryFile('tokens', TOKENS)];
-    cluster = await Cluster.start(3, { flags, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags });
   });
   after(async () => {
     await closeBrowser();

@@ -27,7 +27,6 @@ describe('the data browser of the dashboard', function () {
     requireBrowser(this);
     const cluster = await Cluster.start(1, {
       flags: ['--tokens', temporaryFile('tokens', TOKENS)],
-      startMs: LONG_TIMEOUT_MS,
     });
     await cluster.leader(LONG_TIMEOUT_MS);
     origin = `http://localhost:${cluster.port(0)}`;
@@ -716,7 +715,6 @@ describe('the data browser of the dashboard', function () {
   it('filters the history by the author anonymous', async () => {
     const cluster = await Cluster.start(1, {
       flags: ['--tokens', temporaryFile('tokens', `${TOKENS}write *\n`)],
-      startMs: LONG_TIMEOUT_MS,
     });
     await cluster.leader(LONG_TIMEOUT_MS);
     const openOrigin = `http://localhost:${cluster.port(0)}`;

@@ -11,7 +11,6 @@ describe('a durable cluster in which one server is restarted without --data-dir'
     const cluster = await Cluster.start(3, {
       durable: true,
       flags: quickElections,
-      startMs: LONG_TIMEOUT_MS,
     });
     const health = async (...flags: readonly string[]): Promise<string> => {
       const program = surfstore(['health', cluster.configFile, ...flags]);

@@ -60,7 +60,7 @@ describe('values that JSON must escape', function () {
         '--body-bytes-max',
         String(2 * MIB),
       ];
-      cluster = await Cluster.start(3, { flags, durable, startMs: LONG_TIMEOUT_MS });
+      cluster = await Cluster.start(3, { flags, durable });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const [follower = 0, absent = 0] = cluster.others(leader);
       if (durable) await cluster.waitForVoters();
@@ -111,7 +111,7 @@ describe('values that JSON must escape', function () {
     });
 
   it('are restored by a revert from a backup', async () => {
-    cluster = await Cluster.start(1, { durable: true, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { durable: true });
     const folder = temporaryFolder();
     const run = async (...args: readonly string[]): Promise<void> => {
       const program = surfstore(args, { env: { SURFSTORE_CLUSTER: cluster.configFile } });

@@ -16,7 +16,7 @@ describe('the etcd API of three servers', function () {
   const clientOf = (id: number): GrpcClient => new GrpcClient(cluster.port(id));
 
   before(async () => {
-    cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections] });
   });
   beforeEach(async () => {
     leader = await cluster.heal(LONG_TIMEOUT_MS);

@@ -12,7 +12,7 @@ describe('a repeated call for a lock or an election of etcd', () => {
   let atFollower: GrpcClient;
 
   before(async () => {
-    cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections] });
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     follower = (leader + 1) % 3;
     atLeader = new GrpcClient(cluster.port(leader));

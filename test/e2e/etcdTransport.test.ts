@@ -30,7 +30,7 @@ describe('the transports of the etcd API', () => {
   let cluster: Cluster;
   let grpc: RawGrpc;
   const start = async (...flags: string[]): Promise<void> => {
-    cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { flags });
     await cluster.leader(LONG_TIMEOUT_MS);
     grpc = new RawGrpc(cluster.port(0));
   };
@@ -231,7 +231,7 @@ describe('the transports of the etcd API', () => {
     it('send GOAWAY first, refuse new connections, and finish the writes in flight', async () => {
       // The leadership transfer waits for the paused followers until these timeouts end.
       const flags = '--etcd --rpc-timeout-ms 4000 --election-min-ms 5000 --election-max-ms 6000'.split(' ');
-      cluster = await Cluster.start(3, { flags, durable: true, startMs: LONG_TIMEOUT_MS });
+      cluster = await Cluster.start(3, { flags, durable: true });
       const leader = await cluster.leader(LONG_TIMEOUT_MS);
       const followers = cluster.others(leader).map((id) => cluster.process(id));
       grpc = new RawGrpc(cluster.port(leader));

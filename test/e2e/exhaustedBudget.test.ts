@@ -14,7 +14,7 @@ describe('a server whose memory for uploads is exhausted', () => {
 
   it('says so in its log, in its metrics and in a warning of health, which still succeeds', async () => {
     const env = { NODE_OPTIONS: '--max-old-space-size=256' };
-    const cluster = await Cluster.start(1, { env, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(1, { env });
     await cluster.leader(LONG_TIMEOUT_MS);
     const unfinished = Buffer.alloc(6_000_000, 'x');
     for (let count = 0; count < 16; count += 1) {

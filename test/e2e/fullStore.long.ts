@@ -22,7 +22,7 @@ describe('a server with much data', function () {
 
   it('counts the missing blocks of a full store, and is healthy enough to get larger heaps', async () => {
     const env = { NODE_OPTIONS: '--max-old-space-size=240' };
-    const { cluster } = await Cluster.startWithLeader(1, { durable: true, env, startMs: LONG_TIMEOUT_MS });
+    const { cluster } = await Cluster.startWithLeader(1, { durable: true, env });
     await new Store(cluster, 0).fill(0.94, ['files']);
     await cluster.kill(0);
     await cluster.restart(0);
@@ -80,7 +80,6 @@ describe('a server with much data', function () {
         durable: true,
         flags,
         env: heapOf(400),
-        startMs: LONG_TIMEOUT_MS,
       });
       await new Store(cluster, 0).fill(0.7, [kind]);
       const { stateBytes } = await cluster.status(0);

@@ -18,7 +18,7 @@ describe('a loop that waits for surfstore health', function () {
   after(stopEverything);
 
   it('may replace one disk after another, and loses neither a file nor a block', async () => {
-    const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(3, { durable: true });
     const untilHealthy = async (): Promise<void> => {
       const { status, text } = await health(cluster.configFile, ['--wait', '60s']);
       expect(status, text).to.equal(0);
@@ -52,7 +52,7 @@ describe('surfstore health on a secured cluster', function () {
     const tokens = temporaryFile('tokens', `peer s3cret-of-the-servers servers\nread ${reader} monitor\n`);
     const tls = join(temporaryFolder(), 'tls');
     const flags = ['--tokens', tokens, '--tls', tls, '--tls-only'];
-    const cluster = await Cluster.prepare(1, flags, { startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.prepare(1, flags);
     const { configFile } = cluster;
     expect(await surfstore(['certs', configFile, tls, '--days', '5']).closed).to.equal(0);
     await cluster.startServer(0);

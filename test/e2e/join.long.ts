@@ -9,7 +9,7 @@ describe('--join', function () {
   afterEach(stopEverything);
 
   it('lets a majority of empty directories wait, and then follow a recovered server', async () => {
-    const cluster = await Cluster.prepare(3, quickElections, { durable: true, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.prepare(3, quickElections, { durable: true });
     await Promise.all(
       cluster.ids.map((id) => cluster.startServer(id, [...quickElections, ...(id > 0 ? ['--join'] : [])])),
     );

@@ -14,7 +14,7 @@ describe('leadership transfer between real servers', () => {
   let client: SurfStoreClient;
 
   before(async () => {
-    cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { durable: true });
     client = new SurfStoreClient({ servers: readClusterFile(cluster.configFile).servers });
     atEnd(() => client.close());
   });

@@ -9,7 +9,7 @@ describe('a server is replaced by one at another address', function () {
   afterEach(stopEverything);
 
   it('clients with the old cluster file find it when it leads', async () => {
-    const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(3, { durable: true });
     await untilReady(cluster, cluster.ids);
     const options = { servers: readClusterFile(cluster.configFile).servers, deadlineMs: LONG_TIMEOUT_MS };
     const files = new SurfStoreClient(options);

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
 import { blocksOf, readPages } from '../docs/markdown.js';
 import { Tree } from '../support/sourceTree.js';
@@ -96,7 +96,6 @@ describe('the package', () => {
       const cluster = await Cluster.start(1, {
         main,
         flags: ['--etcd', '--in-memory'],
-        startMs: LONG_TIMEOUT_MS,
       });
       client = new Etcd3({ hosts: `127.0.0.1:${cluster.port(0)}` });
       const lease = { ID: '9007199254740993', TTL: '60' };

@@ -21,7 +21,7 @@ describe('a cluster behind a TCP load balancer with round robin', function () {
   let balancer: TcpProxy;
 
   before(async () => {
-    cluster = await Cluster.start(3, { flags: slowElections, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags: slowElections });
     await cluster.heal(LONG_TIMEOUT_MS);
     balancer = await TcpProxy.start(cluster.ports);
     atEnd(() => balancer.close());
@@ -79,7 +79,7 @@ describe('servers with different cluster files, behind slow proxies', function (
       return (from, to) => portOf(proxies[from]?.[to]);
     };
     const flags = [...slowElections, '--rpc-timeout-ms', '900'];
-    const cluster = await Cluster.start(3, { routes, isNamed: false, flags, startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(3, { routes, isNamed: false, flags });
     expect(await cluster.update(await cluster.leader(LONG_TIMEOUT_MS), 'a', 1)).to.equal(true);
   });
 });

@@ -75,7 +75,7 @@ describe('the restart check of surfstore health', function () {
     const pathOf = (id: number, ...names: string[]): string => join(secrets.folder, `server${id}`, ...names);
 
     before(async () => {
-      cluster = await Cluster.prepare(3, [], { durable: true, startMs: LONG_TIMEOUT_MS });
+      cluster = await Cluster.prepare(3, [], { durable: true });
       secrets = new ClusterSecrets(cluster);
       await secrets.certs();
       for (const id of cluster.ids) secrets.copyTo(id, lines);
@@ -168,7 +168,6 @@ describe('the restart check of surfstore health', function () {
       const { cluster } = await Cluster.startWithLeader(1, {
         flags: ['--blocks', `s3://bucket/?endpoint=${store.endpoint}`],
         env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
-        startMs: LONG_TIMEOUT_MS,
       });
       const operator = new Operator(cluster);
       await until(
@@ -192,7 +191,6 @@ describe('the restart check of surfstore health', function () {
   it('counts a lost leader on a server that has restarted since', async () => {
     const { cluster, leader } = await Cluster.startWithLeader(3, {
       flags: quickElections,
-      startMs: LONG_TIMEOUT_MS,
     });
     await cluster.heal(LONG_TIMEOUT_MS);
     await cluster.kill(leader);

@@ -20,7 +20,6 @@ describe('a retention time', function () {
       durable: true,
       flags: ['--etcd'],
       env: host.env,
-      startMs: LONG_TIMEOUT_MS,
     });
     client = new MetadataClient(cluster.addresses, { deadlineMs: LONG_TIMEOUT_MS });
     await client.keepHistory({ files_for_ms: 30 * DAY_MS });

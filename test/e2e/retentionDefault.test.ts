@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { runScript } from './shell.js';
 
 describe('blocks gc right after a deletion', () => {
@@ -7,7 +7,7 @@ describe('blocks gc right after a deletion', () => {
   const run = (script: string) => runScript(script, { env: { SURFSTORE_CLUSTER: cluster.configFile } });
 
   beforeEach(async () => {
-    cluster = await Cluster.start(1, { durable: true, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(1, { durable: true });
     expect((await run('echo thesis | surfstore put - a && surfstore rm a')).status).to.equal(0);
   });
   afterEach(stopEverything);

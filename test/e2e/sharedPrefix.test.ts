@@ -25,7 +25,6 @@ describe('the prefix of an object store', () => {
       durable,
       flags: ['--blocks', `s3://bucket/p?endpoint=${s3.endpoint}`],
       env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
-      startMs: LONG_TIMEOUT_MS,
     });
     await until('the cluster has left its mark', () => marks().length > before, LONG_TIMEOUT_MS);
     return cluster;

@@ -23,7 +23,7 @@ describe('a cluster that gets tokens while it runs', function () {
   let cluster: Cluster;
 
   before(async () => {
-    cluster = await Cluster.start(3, { flags: slowElections, durable: true, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { flags: slowElections, durable: true });
   });
   after(stopEverything);
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
 import { Scrape } from '../server/metrics/scrape.js';
 
@@ -14,7 +14,7 @@ describe('the alert rules', function () {
     const { groups } = parse(readFileSync(join(root, 'packaging', 'alerts.yml'), 'utf8')) as {
       readonly groups: readonly { readonly rules: readonly { alert: string; expr: string }[] }[];
     };
-    const cluster = await Cluster.start(1, { startMs: LONG_TIMEOUT_MS });
+    const cluster = await Cluster.start(1);
     const scrape = new Scrape(await (await fetch(`http://localhost:${cluster.port(0)}/metrics`)).text());
     const rules = groups.flatMap((group) => group.rules);
     expect(rules).not.to.be.empty;

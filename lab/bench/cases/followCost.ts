@@ -49,7 +49,7 @@ const COLUMNS: readonly Column<Turn>[] = [
 
 export async function measureFollowCost(settings: FollowSettings): Promise<void> {
   const { rate, seconds, rounds, changes } = settings;
-  const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
+  const cluster = await Cluster.start(3, { durable: true });
   const client = cluster.connect(KeyValueClient);
   const write = (): Promise<Turn> => writeForTurn(cluster, client, settings);
   await write();

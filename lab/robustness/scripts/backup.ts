@@ -32,7 +32,7 @@ const PATIENT = { deadlineMs: LONG_TIMEOUT_MS };
 export const backup = scriptedFault({
   planNeeds: { flags: slowElections },
   async inject(context) {
-    const options = { durable: true, main: context.bed.plan.main, startMs: LONG_TIMEOUT_MS };
+    const options = { durable: true, main: context.bed.plan.main };
     await new BackupRun(context, await Cluster.prepare(5, slowElections, options)).play();
   },
 });
