@@ -1,4 +1,4 @@
-// The table of cases. The defaults are the conditions of the figures in docs/internals/performance.md.
+// The table of cases. The figures in docs/internals/performance.md use these defaults, unless it gives a flag.
 import { readPod } from '../cluster/pod.js';
 import { type Benchmark, defineBenchmark } from './benchmark.js';
 import { measureCapacity } from './cases/capacity/capacity.js';
