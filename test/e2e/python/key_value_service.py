@@ -4,7 +4,7 @@ import json
 import time
 
 from rest import Servers, ask, status_of
-from surf import check, equal, main, time_limit
+from surf import CATCH_UP_S, check, equal, main, time_limit, until
 
 
 def run(arguments):
@@ -38,6 +38,12 @@ def has(servers, server, value):
 
 def replication(servers):
     leader = servers.leader()
+
+    def followers_have_answered():
+        status = status_of(servers.addresses[leader])
+        return all(status["match_idx_server_" + other] >= 1 for other in servers.addresses if other != status["self"])
+
+    until("the leader knows what both followers have", followers_have_answered, CATCH_UP_S)
     statuses = [status_of(address) for address in servers.addresses]
     equal(sorted(status["state"] for status in statuses), [0, 0, 2], "states: one leader, two followers")
     equal([status["self"] for status in statuses], servers.addresses, "who they are")
@@ -49,7 +55,6 @@ def replication(servers):
     on_leader = statuses[leader]
     for address in servers.addresses:
         if address != servers.addresses[leader]:
-            check(on_leader["match_idx_server_" + address] >= 1, "what the leader knows of %s" % address)
             check(on_leader["next_node_idx_server_" + address] >= 2, "what the leader sends to %s" % address)
 
     equal(put(servers, 0, ["cat", "dog"])[0], 204, "put on server 0")
