@@ -59,11 +59,10 @@ function evidenceOf(row: Row): string[] {
   ];
 }
 
-function scriptLines(row: Row): string[] {
-  const { script, assertion } = row;
+function scriptLines({ script, assertion: { id }, ...result }: Row): string[] {
   if (script === undefined) return [];
-  if ('obstacle' in script) return [plain(obstacleText(script.obstacle, onlyFlagOf(assertion.id, row))), ''];
-  const heading = `To reproduce it, run \`${scriptFileOf(assertion.id)}\` with Python in the folder of your server. Its steps:`;
+  if ('obstacle' in script) return [plain(obstacleText(script.obstacle, onlyFlagOf(id, result))), ''];
+  const heading = `To reproduce it, run \`${scriptFileOf(id)}\` with Python in the folder of your server. Its steps:`;
   return [heading, '', '```python', ...script.steps.map(fenced), '```', ''];
 }
 
