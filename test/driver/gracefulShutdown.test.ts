@@ -40,12 +40,12 @@ describe('a server that is about to stop', () => {
     expect(accepted.outcome).to.include({ result: 'applied' });
   });
 
-  it('waits for them for two seconds at most', async () => {
+  it('waits for them for half a second at most', async () => {
     const bench = RouterBench.knowing(1);
     bench.write('x', 60_000);
     const hasLeft = leaving(bench);
     await turn();
-    bench.clock.pass(1_990);
+    bench.clock.pass(490);
     expect(await hasLeft()).to.equal(false);
     bench.clock.pass(20);
     expect(await hasLeft()).to.equal(true);

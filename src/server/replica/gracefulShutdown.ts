@@ -9,7 +9,7 @@ import type { Replica } from './replica.js';
 import { transferFailureText } from './transfer.js';
 
 /** How long a graceful shutdown waits for in-flight calls. */
-const FINISH_MS = 2_000;
+const FINISH_MS = 500;
 const FINISH_STEP_MS = 2;
 const TIMESTAMP_MS = 250;
 
