@@ -28,7 +28,7 @@ describe('a cluster with tokens and TLS', function () {
 
   // Server 2 has another token for its peers.
   before(async () => {
-    cluster = await Cluster.prepare(3, []);
+    cluster = await Cluster.prepare(3);
     secrets = new ClusterSecrets(cluster);
     await secrets.certs();
     const peer = newToken();
